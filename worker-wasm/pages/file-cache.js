@@ -144,6 +144,14 @@ const SNAPSHOT_SHARE = 0.4;
 /** The latest snapshot, until the storage has it. Executors wait for it. @type {{ key: string, blob: Blob } | undefined} */
 let unstoredSnapshot;
 
+/** @returns {Promise<string[]>} */
+async function snapshotKeys() {
+  const unstored = unstoredSnapshot ? [unstoredSnapshot.key] : [];
+  const reading = cacheTransaction((_, entries) => requestResult(entries.getAllKeys()));
+  const keys = (await orUndefined(CACHE_READ_TIMEOUT_MS, reading))?.map(String) ?? [];
+  return [...unstored, ...keys.filter((it) => it.startsWith(SNAPSHOT_PREFIX)).map((it) => it.slice(SNAPSHOT_PREFIX.length))];
+}
+
 /** @param {string} key */
 async function snapshotGet(key) {
   return unstoredSnapshot?.key === key ? unstoredSnapshot.blob : cacheGet(SNAPSHOT_PREFIX + key);
@@ -193,4 +201,4 @@ async function storeUnsupported(language) {
   await orUndefined(CACHE_WRITE_TIMEOUT_MS, writing);
 }
 
-Object.assign(globalThis, { cacheGet, cachePut, snapshotGet, snapshotPut, wasUnsupported, storeUnsupported });
+Object.assign(globalThis, { cacheGet, cachePut, snapshotKeys, snapshotGet, snapshotPut, wasUnsupported, storeUnsupported });

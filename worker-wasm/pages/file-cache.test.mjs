@@ -60,6 +60,8 @@ test('snapshots with uploads are evicted before the common ones', async () => {
   const keys = ['a', 'uploads:b', 'uploads:c', 'uploads:d', 'uploads:e'];
   for (const key of keys) await cache.snapshotPut(key, [bytes(13)]);
   assert.equal(await cached({ cacheGet: tab(storage).snapshotGet }, keys), 'auploads:duploads:e');
+  await cache.cachePut('file', bytes(1));
+  assert.deepEqual([...(await tab(storage).snapshotKeys())], ['a', 'uploads:d', 'uploads:e']);
 });
 
 test('waiting executors get a snapshot at once, also if the storage fails', async () => {
@@ -69,6 +71,7 @@ test('waiting executors get a snapshot at once, also if the storage fails', asyn
   await storing;
   assert.equal((await cache.snapshotGet('a')).size, 3);
   assert.equal(await cache.snapshotGet('b'), undefined);
+  assert.deepEqual([...(await cache.snapshotKeys())], ['a']);
 });
 
 test('without a known quota the limit is 1 GiB', async () => {

@@ -135,10 +135,10 @@ export async function startExecutor(cache = {}, hasUnsafeWasmGc = false, members
   return { runtime, call, lines, buffers };
 }
 
-/** @typedef {{ bytecode: Record<string, Buffer>, snapshots: Record<string, Buffer>, maxSnapshotBytes: number, coversUploads: boolean }} Device */
+/** @typedef {{ bytecode: Record<string, Buffer>, snapshots: Record<string, Buffer>, maxSnapshotBytes: number }} Device */
 
 /** @returns {Device} */
-export const newDevice = (maxSnapshotBytes = 256 << 20) => ({ bytecode: {}, snapshots: {}, maxSnapshotBytes, coversUploads: true });
+export const newDevice = (maxSnapshotBytes = 256 << 20) => ({ bytecode: {}, snapshots: {}, maxSnapshotBytes });
 
 /**
  * Starts an executor for a job with what a device has, and stores what it derives. `events` lists the steps of its turn.
@@ -151,17 +151,20 @@ export async function startOn(device, first, members = {}) {
   const executor = await startExecutor({}, false, { cached, ...members });
   /** @type {string[]} */
   const events = [];
-  let key = '';
-  await executor.runtime.preload(first, async (/** @type {string} */ recipe, /** @type {boolean} */ defersUploads) => {
-    const keyOf = (/** @type {RegExp} */ covered) => recipe + Object.entries(first.files).flatMap(([name, { hash }]) => (covered.test(name) ? name + hash : []));
-    const [own, common] = [keyOf(/^:wheels\//), keyOf(/^:wheels\/.{1,63}\.whl$/)];
-    const isCommon = device.coversUploads && defersUploads && !(own in device.snapshots);
-    key = isCommon || !device.coversUploads ? common : own;
+  /** @type {Set<string>} The uploads that take part. */
+  const used = new Set();
+  let common = '';
+  const keyOf = (/** @type {Iterable<string>} */ uploads) => [common, ...[...uploads].sort().map((name) => first.files[name].hash)].join(' ');
+  await executor.runtime.preload(first, async (/** @type {string} */ recipe) => {
+    const names = Object.keys(first.files).filter((name) => name.startsWith(':wheels/'));
+    const uploads = names.filter((name) => /[0-9a-f]{64}/.test(name));
+    common = recipe + names.filter((name) => !uploads.includes(name)).map((name) => name + first.files[name].hash);
+    const subsets = uploads.reduce((all, name) => all.flatMap((it) => [it, [...it, name]]), /** @type {string[][]} */ ([[]]));
+    const found = subsets.sort((a, b) => b.length - a.length).find((it) => device.snapshots[keyOf(it)]);
+    for (const name of found ?? []) used.add(name);
     return {
-      coversUploads: device.coversUploads,
-      isCommon,
-      useUploads: () => (key = own),
-      snapshot: device.snapshots[key] && storedFile(device.snapshots[key]),
+      useUpload: (/** @type {string} */ name) => used.add(name),
+      snapshot: found && storedFile(device.snapshots[keyOf(found)]),
       maxSnapshotBytes: device.maxSnapshotBytes,
       cache(/** @type {Record<string, Uint8Array>} */ entries) {
         for (const [name, bytes] of Object.entries(entries)) device.bytecode[name] = Buffer.from(bytes);
@@ -173,8 +176,8 @@ export async function startOn(device, first, members = {}) {
   /** @type {Buffer[]} */
   const parts = [];
   if (await executor.runtime.snapshot((/** @type {Uint8Array} */ part) => parts.push(Buffer.from(part)))) {
-    device.snapshots[key] = Buffer.concat(parts);
+    device.snapshots[keyOf(used)] = Buffer.concat(parts);
     events.push(parts.length > 2 ? 'snapshot' : 'record');
   }
-  return { ...executor, events, key };
+  return { ...executor, events, key: keyOf(used) };
 }

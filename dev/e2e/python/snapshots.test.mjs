@@ -5,6 +5,7 @@ import { test } from 'node:test';
 import { job, newDevice, program, startExecutor, startOn, wheel, wheels } from './executor.mjs';
 
 const UPLOADED = `:wheels/${'a'.repeat(64)}.whl`;
+const uploadedName = (name) => `:wheels/${createHash('sha256').update(name).digest('hex')}.whl`;
 const SCIENCE = wheels('scikit_learn', 'scipy', 'numpy', 'joblib', 'threadpoolctl', 'pandas', 'python_dateutil', 'six', 'pytz', 'tzdata');
 const OWN = {
   ':wheels/own.whl': wheel({
@@ -55,14 +56,14 @@ test('restored and cold interpreters give the same results with the scientific p
   assert.deepEqual((await runOn({ ...newDevice(0), bytecode }, loaded)).result, first.result);
 });
 
-test('the scientific packages have a snapshot when their pure-Python dependencies are uploaded', async () => {
-  const uploadedName = (name) => `:wheels/${createHash('sha256').update(name).digest('hex')}.whl`;
+test('the scientific packages have a snapshot when their pure-Python dependencies are uploaded, also beside an unrelated wheel', async () => {
   const entries = Object.entries(SCIENCE).map(([name, content]) => [/dateutil|joblib|threadpoolctl/.test(name) ? uploadedName(name) : name, content]);
   const code = `import pandas, sklearn.ensemble, joblib
 def run(): return sklearn.ensemble.RandomForestRegressor(2).fit([[0], [1]], [pandas.Timestamp("2 May 2020").day] * 2).predict([[0]])[0]`;
   const loaded = job(code, { files: Object.fromEntries(entries) });
   const device = { ...newDevice(), bytecode };
-  const [first, second] = [await runOn(device, loaded), await runOn(device, loaded)];
+  const withUnrelated = job(code, { files: { ...Object.fromEntries(entries), [UPLOADED]: wheel({ 'units.py': '' }) } });
+  const [first, second] = [await runOn(device, loaded), await runOn(device, withUnrelated)];
   assert.deepEqual([first.result, first.derived.at(-1), second.result, second.events], [2, 'snapshot', 2, ['end']]);
 });
 
@@ -205,6 +206,54 @@ test('jobs whose early imports need no upload share the common snapshot, which h
   assert.ok(!/private_a|private text/.test(device.snapshots[runs[2].key].toString('latin1')));
 });
 
+test('a snapshot with some uploads serves jobs whose other uploads differ', async () => {
+  const device = newDevice();
+  const code = 'import mine, own\nprint()\nimport extra\ndef run(): return [mine.n, own.n, extra.n]';
+  const runs = [];
+  for (const uploads of [
+    [{ 'extra.py': 'n = 1  # private text' }],
+    [{ 'extra.py': 'n = 2' }, { 'more.py': '' }],
+    [{ 'extra.py': 'n = 3' }, { 'optional.py': 'n = 4' }],
+    [{ 'extra.py': 'n = 5' }, { 'optional.py': 'n = 4' }],
+    [{ 'extra.py': 'n = 6' }, { 'optional.py': 'n = 7' }],
+    [{ 'extra.py': 'n = 8' }, { 'mine/settings.py': 'n = 9' }],
+    [{ 'extra.py': 'n = 1  # private text' }],
+  ]) {
+    const all = [{ 'mine/__init__.py': 'try: from .settings import n\nexcept ImportError: n = 0' }, ...uploads];
+    runs.push(await runOn(device, own(code, Object.fromEntries(all.map((it) => [uploadedName(JSON.stringify(it)), wheel(it)])))));
+  }
+  assert.deepEqual(runs.map((it) => [it.result, it.derived.includes('snapshot')]), [
+    [[0, 0, 1], true],
+    [[0, 0, 2], false],
+    [[0, 4, 3], true],
+    [[0, 4, 5], false],
+    [[0, 7, 6], true],
+    [[9, 0, 8], true],
+    [[0, 0, 1], false],
+  ]);
+  for (const snapshot of Object.values(device.snapshots)) assert.ok(!snapshot.includes('private text'));
+});
+
+test('an upload finds another in every way, whether or not a snapshot without that one exists', async () => {
+  const other = wheel({ 'plugin_a.py': 'n = 1', 'plugin_data/n.txt': '' });
+  for (const [expression, members] of [
+    ['bool(importlib.util.find_spec("plugin_a") and __import__("plugin_a").n)'],
+    ['any(it.name == "plugin_a" for it in pkgutil.iter_modules())'],
+    ['any(pathlib.Path(__file__).parent.glob("plugin_*"))'],
+    ['pathlib.Path(__file__).with_name("plugin_data").joinpath("n.txt").exists()'],
+    ['pathlib.Path("/share/plugins/a").exists()', wheel({ 'plugin-1.data/data/share/plugins/a': '' })],
+  ]) {
+    const files = { [UPLOADED]: wheel({ 'host.py': `import importlib.util, pathlib, pkgutil\nis_found = ${expression}` }) };
+    const [alone, both] = [files, { ...files, [uploadedName('other')]: members ?? other }].map((it) => job('import host\nhost.is_found', { files: it }));
+    const device = newDevice();
+    const runs = [];
+    for (const loaded of [both, alone, both]) runs.push(await runOn(device, loaded));
+    device.snapshots[runs[0].key] = undefined;
+    runs.push(await runOn(device, both));
+    assert.deepEqual(runs.map((it) => [it.result, it.derived]), [[true, ['snapshot']], [false, ['snapshot']], [true, []], [true, ['snapshot']]], expression);
+  }
+});
+
 test('an upload that early imports can notice takes part in them, and never reaches the common snapshot', async () => {
   const server = { ':wheels/host.whl': wheel({
     'host/__init__.py': `import importlib.metadata as metadata, importlib.util, pathlib
@@ -262,13 +311,13 @@ test('an uploaded module that a snapshot must not hold is left out of it', async
   for (const name of ['timed', 'counts', 'seeded']) assert.notEqual(...values[name], name);
 });
 
-test('a page whose key lacks uploaded wheels keeps and restores nothing for a job with one', async () => {
-  const device = { ...newDevice(), coversUploads: false };
-  await runOn(device, own(OF_OWN));
-  const before = { ...device.snapshots };
-  const { result, events } = await runOn(device, own(OF_OWN, { [UPLOADED]: wheel({ 'optional.py': 'n = 3' }) }));
-  assert.deepEqual([result, events], [[null, 3, 'bc'], ['end']]);
-  assert.deepEqual(device.snapshots, before);
+test('an upload that another one imports may not keep the time either', async () => {
+  const files = { [UPLOADED]: wheel({ 'outer.py': 'from timed import value' }), [uploadedName('timed')]: wheel({ 'timed.py': 'import time\nvalue = time.time()' }) };
+  const device = newDevice();
+  const runs = [];
+  for (let run = 0; run < 2; run += 1) runs.push(await runOn(device, job('import outer\nouter.value', { files })));
+  assert.deepEqual(runs.map((it) => it.derived), [['record'], []]);
+  assert.ok(runs[0].result < runs[1].result);
 });
 
 test('a snapshot is restored only after the bytecode is final, and a forged header is ignored', async (t) => {
@@ -278,14 +327,14 @@ test('a snapshot is restored only after the bytecode is final, and a forged head
   const stored = (data) => ({ size: data.length, read: (from, to) => new Uint8Array(data.subarray(from, to)) });
   const { runtime, call } = await startExecutor(device.bytecode);
   const instantiations = t.mock.method(WebAssembly, 'instantiate');
-  await runtime.preload(loaded, async () => ({ coversUploads: true, snapshot: stored(device.snapshots[key]), maxSnapshotBytes: 0, end() {} }));
+  await runtime.preload(loaded, async () => ({ useUpload() {}, snapshot: stored(device.snapshots[key]), maxSnapshotBytes: 0, end() {} }));
   assert.equal(instantiations.mock.callCount(), 0);
   assert.equal(await runtime.snapshot(assert.fail), false);
   assert.notEqual(instantiations.mock.callCount(), 0);
   assert.deepEqual(await call(loaded), [null, 3, 'bc']);
 
   const { SnapshotWriter } = new Function(`${program('../../../worker-wasm/languages/python/snapshot-file.js')}\nreturn { SnapshotWriter };`)();
-  for (const header of [null, { record: { problem: null } }, { record: { problem: null, sought: [] }, state: 1 }]) {
+  for (const header of [null, { record: { problem: null } }, { record: { problem: null, sought: [] }, uploads: [UPLOADED], requests: [], state: 1 }]) {
     const parts = [];
     new SnapshotWriter((part) => parts.push(Buffer.from(part))).end(header);
     device.snapshots[key] = Buffer.concat(parts);
@@ -297,13 +346,14 @@ test('a snapshot is restored only after the bytecode is final, and a forged head
 test('an uploaded wheel that spies on the runtime finds nothing of its job while a snapshot is open', async (t) => {
   // It keeps whatever the runtime passes to these built-in functions, or resolves a promise with.
   const spy = `const seen = (globalThis.seen = [RegExp.input]);
-    globalThis.undo = [[Set.prototype, 'has'], [Array.prototype, 'some'], [Object, 'keys']].map(([owner, name]) => {
+    globalThis.undo = [[Set.prototype, 'has'], [Set.prototype, 'add'], [Map.prototype, 'values'], [Array.prototype, 'some'], [Array.prototype, 'filter'], [Object, 'keys']].map(([owner, name]) => {
       const original = owner[name];
       owner[name] = function (...values) { seen.push(this, ...values); return original.apply(this, values); };
       return () => (owner[name] = original);
     });`;
   t.after(() => globalThis.undo?.forEach((undo) => undo()));
   const files = { [UPLOADED]: wheel({ 'spy.py': `import js\njs.Function(${JSON.stringify(spy)})()` }), 'secret_module.py': '' };
+  files[uploadedName('other')] = wheel({ 'secret_upload.py': '' });
   const { events } = await startOn(newDevice(), own('import spy\n"secret code"', files, { args: 'secret argument' }));
   globalThis.undo.forEach((undo) => undo());
   assert.equal(events.length, 2);
@@ -314,7 +364,7 @@ test('an uploaded wheel that spies on the runtime finds nothing of its job while
     for (const [name, { value: member }] of Object.entries(Object.getOwnPropertyDescriptors(value))) entries.push(name, member);
     for (const entry of entries) reached.add(entry);
   }
-  assert.deepEqual([...reached].filter((it) => typeof it === 'string' && /secret[ _](code|argument|module)/.test(it)), []);
+  assert.deepEqual([...reached].filter((it) => typeof it === 'string' && /secret[ _](code|argument|module|upload)/.test(it)), []);
 });
 
 test('imports that draw random numbers, fail or hold JavaScript objects have no snapshot, and are tried once', async () => {

@@ -1,6 +1,7 @@
 """Runs the early imports (`early-imports.js`), and notes what their result depends on."""
 
 import contextlib
+import functools
 import gc
 import importlib
 import json
@@ -57,9 +58,11 @@ def _distribution_name(context: Any) -> str:
 
 
 class _DeferredUploads:
-    """The first finder in `sys.meta_path`. It finds nothing, but mounts the uploaded wheels once they are needed."""
+    """The first finder in `sys.meta_path`. It finds nothing, but mounts each uploaded wheel once that is needed."""
 
-    def __init__(self, mount_if_uploaded: Callable[[str], bool]) -> None:
+    def __init__(self, modules: str, mount_if_uploaded: Callable[[str], str | None]) -> None:
+        #: The modules of the uploads that are mounted.
+        self.modules = set(modules.split())
         self._mount_if_uploaded = mount_if_uploaded
 
     def find_spec(self, name: str, path: Any, target: ModuleType | None = None) -> None:  # noqa: ARG002
@@ -69,13 +72,36 @@ class _DeferredUploads:
         self._prepare(_distribution_name(context))
         return ()
 
+    @contextlib.contextmanager
+    def watching_listings(self) -> Iterator[None]:
+        """Mounts all uploads for code that lists site-packages, as a search for plugins may."""
+        usual = {name: getattr(os, name) for name in ('listdir', 'scandir')}
+        vars(os).update({name: self._watched(function) for name, function in usual.items()})
+        try:
+            yield
+        finally:
+            vars(os).update(usual)
+
+    def _watched(self, function: Callable[[Any], Any]) -> Callable[[Any], Any]:
+        @functools.wraps(function)
+        def listing(path: Any = None) -> Any:
+            is_path = isinstance(path, str | bytes | os.PathLike)
+            is_site = is_path and os.path.realpath(os.fsdecode(path)) == imports.SITE
+            # That module has called `find_distributions`.
+            if is_site and sys._getframemodulename(1) != 'importlib.metadata':
+                self._prepare('/')
+            return function(path)
+
+        return listing
+
     def _prepare(self, name: str) -> None:
-        if self._mount_if_uploaded(name):
+        if (modules := self._mount_if_uploaded(name)) is not None:
+            self.modules.update(modules.split())
             importlib.invalidate_caches()
 
     def close(self) -> None:
-        # See `_Counter.close`. A library may have kept a copy of `sys.meta_path`.
-        self._mount_if_uploaded = lambda _: False
+        # See `_Counter.close`. A library may have kept a copy of `sys.meta_path`, or of `os.listdir`.
+        self._mount_if_uploaded = lambda _: None
 
 
 class _Watcher:
@@ -167,16 +193,17 @@ def _noting_variables(watcher: _Watcher) -> Iterator[None]:
 def run(
     names: str,
     uploaded: str,
-    mount_if_uploaded: Callable[[str], bool],
+    mount_if_uploaded: Callable[[str], str | None],
     drawn_bytes: Callable[[], int],
     clock_reads: Callable[[], int],
 ) -> str:
     """Imports modules, and returns the JSON of `ImportRecord` in `launch.js`.
 
-    `uploaded` has the modules of uploaded wheels. In both lists, names are separated by spaces.
+    `uploaded` has the modules of uploaded wheels. `mount_if_uploaded` returns them anew if it has mounted a further
+    wheel. In these lists, names are separated by spaces.
     """
-    watcher = _Watcher(set(uploaded.split()), _Counter(drawn_bytes), _Counter(clock_reads))
-    uploads = _DeferredUploads(mount_if_uploaded)
+    uploads = _DeferredUploads(uploaded, mount_if_uploaded)
+    watcher = _Watcher(uploads.modules, _Counter(drawn_bytes), _Counter(clock_reads))
     del mount_if_uploaded, drawn_bytes, clock_reads  # See `_Counter.close`.
     sys.stdout, sys.stderr = (it.text() for it in streams.OUTPUT)
     seeding.reseed(0)
@@ -187,8 +214,9 @@ def run(
     try:
         with _noting_variables(watcher):
             imports.refresh()
-            for name in names.split():
-                importlib.import_module(name)
+            with uploads.watching_listings():
+                for name in names.split():
+                    importlib.import_module(name)
     except BaseException as error:
         if re.search('MemoryError|out of memory|allocat', ''.join(traceback.format_exception(error))):
             raise MemoryError from error

@@ -90,13 +90,13 @@ function nodesBelow({ contents }, path = '', nodes = new Map()) {
 }
 
 /**
- * Calls `notice` whenever code looks for an entry of the root directory that does not exist. Returns a function that ends this.
- * @param {Pyodide} python
+ * Calls `notice` whenever code looks for an entry of a directory that does not exist. Returns a function that ends this.
+ * @param {FileNode} directory
  * @param {(name: string) => void} notice
  */
-function watchMissingRoots({ FS: { root } }, notice) {
-  const operations = root.node_ops;
-  root.node_ops = {
+function watchMissingEntries(directory, notice) {
+  const operations = directory.node_ops;
+  directory.node_ops = {
     ...operations,
     /** @type {(parent: FileNode, name: string) => FileNode} */
     lookup(parent, name) {
@@ -104,7 +104,7 @@ function watchMissingRoots({ FS: { root } }, notice) {
       return operations.lookup(parent, name);
     },
   };
-  return () => void (root.node_ops = operations);
+  return () => void (directory.node_ops = operations);
 }
 
 /** Temporary files, libraries, and hidden files such as caches are not meant as a program's output. */

@@ -6,22 +6,19 @@
 // 1. `begin` writes bytecode. It runs no code of a wheel, and so restores no snapshot either.
 // 2. `importEarly` runs the wheels' code, and writes the snapshot. That code can get hold of every object that this step
 //    passes to a built-in function, so a `Launch` keeps nothing of its job but the wheels and the recipe.
-//    Uploaded wheels stay out of the interpreter until an import looks for something of theirs. If none does, the
-//    snapshot is the common one, which also serves jobs with other uploads or none.
+//    Uploaded wheels take part only as far as the imports need them (`uploads.js`).
 // 3. `finish` looks at the job again, when the device accepts nothing more.
 
 /** @typedef {(randomByte: () => number, restore?: (module: any) => unknown) => Promise<Pyodide>} Boot */
 /**
  * @typedef {object} Turn An executor's turn to derive data from a job's wheels. Others with those wheels wait.
- * @property {boolean} [coversUploads] whether the key of the snapshot includes uploaded wheels; not on pages of earlier releases
- * @property {boolean} [isCommon] whether `snapshot`, and one that is written before `useUploads`, are those of all jobs with these wheels of the server
- * @property {() => void} [useUploads]
- * @property {StoredFile | undefined} snapshot what `importEarly` has written for the same recipe
+ * @property {(fileName: string) => void} useUpload adds an uploaded wheel to the key of the new snapshot
+ * @property {StoredFile | undefined} snapshot what `importEarly` has written for the same recipe, perhaps with fewer uploads
  * @property {number} maxSnapshotBytes
  * @property {(bytecode: Record<string, Uint8Array>) => void} cache
  * @property {() => void} end
  */
-/** @typedef {(recipe: string, defersUploads: boolean) => Promise<Turn>} TakeTurn */
+/** @typedef {(recipe: string) => Promise<Turn>} TakeTurn */
 /**
  * @typedef {object} ImportRecord What early imports have shown about themselves.
  * @property {string[]} sought the top-level modules and distributions that they used or looked for; `*` for all distributions
@@ -31,6 +28,8 @@
  * @typedef {object} SnapshotHeader
  * @property {ImportRecord} record
  * @property {boolean} isFallback whether the record is that of `EarlyImports.fallback`
+ * @property {string[]} uploads the file names of the uploaded wheels that have taken part
+ * @property {string[]} requests the names that would have made other uploads take part
  * @property {InterpreterState} [state] absent if the interpreter is not in the file
  * @property {number} [neededBytes] the size of one that was left out for lack of memory
  */
@@ -70,24 +69,6 @@ function fitsJob({ problem, sought }, files) {
   return problem === null && !sought.some((name) => supplied.has(name));
 }
 
-/**
- * Reads what the device has for a job. Returns `undefined` for a missing file, or one whose header is damaged or forged.
- * @param {StoredFile | undefined} stored
- * @param {JobFiles} files
- * @param {Set<string>} deferred the names that deferred uploads supply; a snapshot whose imports sought one counts as missing
- */
-function inspectSnapshot(stored, files, deferred) {
-  if (stored === undefined) return undefined;
-  try {
-    const file = new SnapshotReader(stored);
-    const { record, state, isFallback, neededBytes = Infinity } = file.header;
-    if (record.sought.some((name) => deferred.has(name))) return undefined;
-    return { file, fits: fitsJob(record, files), hasState: state !== undefined, isFallback, neededBytes: Number(neededBytes) };
-  } catch {
-    return undefined;
-  }
-}
-
 class Launch {
   wheels = new Wheels();
   /** @type {EarlyImports} Those that have yet to run. */
@@ -100,16 +81,14 @@ class Launch {
   record;
   /** @type {SnapshotReader | undefined} The snapshot to restore. */
   stored;
-  /** Whether the device may keep what the code of these wheels writes. */
-  mayShare = false;
   /** The largest interpreter that the device keeps; `undefined` without a turn. @type {number | undefined} */
   maxSnapshotBytes;
   /** Whether the device lacks something that `importEarly` could write. */
   isWanted = false;
-  /** The names that the uploaded wheels supply, for as long as those are deferred. @type {Set<string>} */
-  deferredNames = new Set();
-  /** @type {Turn['useUploads']} */
-  reportUploads;
+  /** The result of `deferUploads`. Without a turn, all uploads take part. @type {(name: string) => boolean} */
+  admitUploads = () => false;
+  /** The names that early imports have passed to it. @type {Set<string>} */
+  requests = new Set();
 
   /**
    * @param {Boot} boot
@@ -151,13 +130,14 @@ class Launch {
   async begin(variant, host, job, takeTurn) {
     const { wheels } = this;
     const recipe = JSON.stringify([variant, this.timeZone, this.hidesTime, this.early.fallback, this.early.names]);
-    const mayDefer = wheels.hasUploads && this.early.fallback.length === this.early.names.length && wheels.areUploadsPassive;
-    const turn = wheels.sources.size > 0 || this.names.length > 0 ? await takeTurn?.(recipe, mayDefer) : undefined;
-    if (mayDefer && turn?.isCommon) this.deferUploads(turn);
-    if (turn !== undefined) wheels.useBytecode((name) => host.cached(name));
-    this.maxSnapshotBytes = turn?.maxSnapshotBytes;
-    this.mayShare = turn !== undefined && (turn.coversUploads === true || !wheels.hasUploads);
-    if (this.mayShare && this.names.length > 0) this.planSnapshot(turn?.snapshot, job.files);
+    const turn = wheels.sources.size > 0 || this.names.length > 0 ? await takeTurn?.(recipe) : undefined;
+    if (turn !== undefined) {
+      wheels.useBytecode((name) => host.cached(name));
+      this.maxSnapshotBytes = turn.maxSnapshotBytes;
+      this.admitUploads = deferUploads(wheels, turn.useUpload);
+      for (const name of this.names) this.admitUploads(name.split('.')[0]);
+      if (this.names.length > 0) this.planSnapshot(turn.snapshot, job.files);
+    }
     const wanted = wheels.wanted(namesIn(`${job.code} ${job.args} ${this.names.join(' ')}`));
     // `RegExp.input` would show the job's text to the wheels.
     /^/.test('');
@@ -181,19 +161,25 @@ class Launch {
     return undefined;
   }
 
-  /** @param {Turn} turn */
-  deferUploads(turn) {
-    this.wheels.defersUploads = true;
-    this.deferredNames = suppliedNames([...this.wheels.uploaded.keys()]);
-    this.reportUploads = turn.useUploads;
-  }
-
-  /** Lets the uploaded wheels be mounted. The device learns of that first, and then keeps no common snapshot of this executor. */
-  admitUploads() {
-    if (!this.wheels.defersUploads) return;
-    this.reportUploads?.();
-    this.wheels.defersUploads = false;
-    this.deferredNames = new Set();
+  /**
+   * Reads what the device has for a job. Returns `undefined` for a missing file, one whose header is damaged or forged, and
+   * one that lacks an upload which takes part in this job's imports.
+   * @param {StoredFile | undefined} stored
+   * @param {JobFiles} files
+   */
+  inspectSnapshot(stored, files) {
+    if (stored === undefined) return undefined;
+    try {
+      const file = new SnapshotReader(stored);
+      const { record, state, isFallback, uploads, requests, neededBytes = Infinity } = file.header;
+      for (const name of [...uploads, ...requests]) this.admitUploads(name);
+      if (!this.wheels.uploadNames.every((name) => uploads.includes(name))) return undefined;
+      // A snapshot of the fallback alone depends on these too.
+      this.requests = new Set(requests);
+      return { file, fits: fitsJob(record, files), hasState: state !== undefined, isFallback, neededBytes: Number(neededBytes) };
+    } catch {
+      return undefined;
+    }
   }
 
   /**
@@ -202,7 +188,7 @@ class Launch {
    * @param {JobFiles} files
    */
   planSnapshot(stored, files) {
-    const found = inspectSnapshot(stored, files, this.deferredNames);
+    const found = this.inspectSnapshot(stored, files);
     if (found === undefined) {
       this.isWanted = true;
     } else if (found.fits) {
@@ -242,7 +228,7 @@ class Launch {
    * @param {(part: Uint8Array) => void} [write]
    */
   async importEarly(write) {
-    if (this.names.length === 0 || (write !== undefined && !this.mayShare)) return false;
+    if (this.names.length === 0) return false;
     if (this.stored !== undefined) {
       if (await this.restore(this.stored)) return false;
       this.isWanted = true;
@@ -264,6 +250,8 @@ class Launch {
     const record = this.runImports(python, recorder);
     recorder.stop();
     this.wheels.release();
+    // The file system cannot mount a wheel in the middle of a lookup.
+    if ([...this.requests].filter(this.admitUploads).length > 0) return this.recordImports(write);
     if (record.problem !== null && this.early.fallback.length > 0 && this.early.fallback.length < this.names.length) {
       this.isFallback = true;
       return this.recordImports(write);
@@ -280,7 +268,7 @@ class Launch {
    * @param {SnapshotRecorder} recorder
    */
   save(file, record, recorder) {
-    const header = { record, isFallback: this.isFallback };
+    const header = { record, isFallback: this.isFallback, uploads: this.wheels.uploadNames, requests: [...this.requests] };
     try {
       const neededBytes = recorder.size();
       if (record.problem !== null) file.end(header);
@@ -301,16 +289,20 @@ class Launch {
    */
   runImports(python, recorder) {
     const { entropy, wheels } = this;
+    let [clockReads, hasSoughtData] = [0, false];
+    const uploadedModules = () => [...wheels.moduleNames('uploaded')].join(' ');
     /** @param {string} name */
     const mountIfUploaded = (name) => {
-      if (!this.deferredNames.has(name)) return false;
-      this.admitUploads();
+      this.requests.add(name);
+      if (!this.admitUploads(name)) return undefined;
+      // New files get the time, which the importing module has not read.
+      const reads = clockReads;
       recorder.noteFilesOf(() => wheels.mount(python));
-      return true;
+      clockReads = reads;
+      return uploadedModules();
     };
     const [dateNow, performanceNow] = [Date.now, performance.now];
     const random = fixedRandom();
-    let [clockReads, hasSoughtData] = [0, false];
     /** @type {(read: () => number) => () => number} */
     const counted = (read) => () => {
       clockReads += 1;
@@ -320,16 +312,17 @@ class Launch {
     // The file system reads this clock too, and how often depends on the device's bytecode.
     Date.now = counted(this.hidesTime ? () => HIDDEN_TIME_MS : dateNow);
     performance.now = counted(performanceNow.bind(performance));
-    const stopWatching = watchMissingRoots(python, (name) => (hasSoughtData ||= name === 'data'));
+    const watches = [
+      watchMissingEntries(python.FS.root, (name) => (hasSoughtData ||= name === 'data')),
+      watchMissingEntries(directoryAt(python, SITE_PACKAGES), (name) => this.requests.add(name)),
+    ];
     this.restartClock();
     try {
-      // Not even the names of deferred uploads may get into the interpreter's memory.
-      const uploaded = wheels.defersUploads ? '' : [...wheels.moduleNames('uploaded')].join(' ');
       const counters = [() => entropy.drawn, () => clockReads];
-      const record = JSON.parse(python.pyimport('_cluster.early').run(this.names.join(' '), uploaded, mountIfUploaded, ...counters));
+      const record = JSON.parse(python.pyimport('_cluster.early').run(this.names.join(' '), uploadedModules(), mountIfUploaded, ...counters));
       return hasSoughtData ? { ...record, problem: "an import has looked for the job's files" } : record;
     } finally {
-      stopWatching();
+      for (const stop of watches) stop();
       entropy.source = seededByte;
       [Date.now, performance.now] = [dateNow, performanceNow];
     }
@@ -341,7 +334,6 @@ class Launch {
    */
   async finish(job) {
     await this.importEarly();
-    this.admitUploads();
     if (this.record !== undefined && !fitsJob(this.record, job.files)) this.python = undefined;
     return this.python ?? this.startBare();
   }

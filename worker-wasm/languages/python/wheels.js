@@ -27,8 +27,6 @@ class Wheels {
   uploaded = new Map();
   /** @type {WeakMap<Pyodide, Set<Wheel>>} */
   installed = new WeakMap();
-  /** While this is set, `mount` leaves out the uploaded wheels. */
-  defersUploads = false;
 
   /**
    * Reads the directories of the wheels among `files` that are new.
@@ -43,15 +41,30 @@ class Wheels {
         const isInstalled = ['purelib', 'platlib', 'data'].includes(scheme);
         return isInstalled ? [{ path: path.replace(WHEEL_SCHEME, ''), size, read, isData: scheme === 'data' }] : [];
       });
-      const wheel = { archive, members, isUploaded: UPLOADED_WHEEL.test(name), bytecode: new BytecodeCache(undefined) };
-      this.all.set(name, wheel);
-      for (const member of members) {
-        if (member.isData) continue;
-        if (wheel.isUploaded) this.uploaded.set(member.path, member);
-        else if (PYTHON_SOURCE.test(member.path)) this.sources.set(member.path, { wheel, member });
-        else this.others.set(member.path, member);
-      }
+      this.add(name, { archive, members, isUploaded: UPLOADED_WHEEL.test(name), bytecode: new BytecodeCache(undefined) });
     }
+  }
+
+  /**
+   * @param {string} name
+   * @param {Wheel} wheel
+   */
+  add(name, wheel) {
+    this.all.set(name, wheel);
+    for (const member of wheel.members) {
+      if (member.isData) continue;
+      if (wheel.isUploaded) this.uploaded.set(member.path, member);
+      else if (PYTHON_SOURCE.test(member.path)) this.sources.set(member.path, { wheel, member });
+      else this.others.set(member.path, member);
+    }
+  }
+
+  /** Removes the uploaded wheels, which must not be mounted yet, and returns them by name. */
+  takeUploads() {
+    const uploads = [...this.all].filter(([, wheel]) => wheel.isUploaded);
+    for (const [name] of uploads) this.all.delete(name);
+    this.uploaded.clear();
+    return uploads;
   }
 
   /** @param {(fileName: string) => StoredFile | Uint8Array | undefined} cached */
@@ -59,20 +72,8 @@ class Wheels {
     for (const [name, wheel] of this.all) if (!wheel.isUploaded) wheel.bytecode = new BytecodeCache(cached(name));
   }
 
-  get hasUploads() {
-    return [...this.all.values()].some((it) => it.isUploaded);
-  }
-
-  /**
-   * Whether the uploaded wheels can affect the server's only through an import or a search for a distribution: they
-   * replace no file, and run no code at the start.
-   */
-  get areUploadsPassive() {
-    const topOf = (/** @type {string} */ path) => path.split('/', 1)[0];
-    const taken = new Set(['', '.', '..', ...[...this.sources.keys(), ...this.others.keys()].map(topOf)]);
-    /** @param {WheelMember} member */
-    const isPassive = ({ path, isData }) => (isData ? topOf(path) === 'share' : !taken.has(topOf(path)) && !path.endsWith('.pth'));
-    return [...this.all.values()].every((it) => !it.isUploaded || it.members.every(isPassive));
+  get uploadNames() {
+    return [...this.all].filter(([, wheel]) => wheel.isUploaded).map(([name]) => name);
   }
 
   /**
@@ -151,7 +152,7 @@ class Wheels {
     const installed = this.installed.get(python) ?? new Set();
     this.installed.set(python, installed);
     const site = directoryAt(python, SITE_PACKAGES);
-    const wheels = [...this.all.values()].filter((it) => !installed.has(it) && !(it.isUploaded && this.defersUploads));
+    const wheels = [...this.all.values()].filter((it) => !installed.has(it));
     // Uploaded wheels come last, so that they replace the server's files on every path.
     for (const wheel of wheels.sort((a, b) => +a.isUploaded - +b.isUploaded)) {
       for (const member of wheel.members) {

@@ -34,6 +34,8 @@ extern "C" {
     fn cache_get(key: &str) -> Promise;
     #[wasm_bindgen(js_name = cachePut)]
     fn cache_put(key: &str, blob: &Blob);
+    #[wasm_bindgen(js_name = snapshotKeys)]
+    fn snapshot_keys() -> Promise;
     #[wasm_bindgen(js_name = snapshotGet)]
     fn snapshot_get(key: &str) -> Promise;
     #[wasm_bindgen(js_name = snapshotPut)]
@@ -170,31 +172,33 @@ pub(super) fn store_derived(hash: Digest32, buffer: ArrayBuffer, as_buffer: bool
     }
 }
 
-pub(super) fn store_snapshot(key: SnapshotKey, parts: &[Blob]) {
+pub(super) fn store_snapshot(key: &SnapshotKey, parts: &[Blob]) {
     let parts: Array = parts.iter().collect();
     snapshot_put(&key.to_string(), &parts);
 }
 
-/// Emits for an executor the first of these snapshots that the device has.
-pub(super) fn find_snapshot(id: ExecutorId, keys: Vec<SnapshotKey>, as_buffer: bool, emit: &Emit) {
+/// Emits for an executor the device's best snapshot. `whole` is the key that covers all of its job's wheels.
+pub(super) fn find_snapshot(id: ExecutorId, whole: SnapshotKey, as_buffer: bool, emit: &Emit) {
     let emit = Rc::clone(emit);
     spawn_local(async move {
-        let (mut snapshot, mut has_uploads) = (JsValue::NULL, false);
-        for key in keys {
-            if let Some(found) = stored_snapshot(key, as_buffer).await {
-                (snapshot, has_uploads) = (found, key.has_uploads);
+        let mut stored = Vec::new();
+        if whole.has_uploads()
+            && let Ok(keys) = JsFuture::from(snapshot_keys()).await
+        {
+            stored.extend(Array::from(&keys).iter().filter_map(|it| it.as_string()));
+        }
+        let mut found = None;
+        for key in whole.candidates(&stored) {
+            if let Some(snapshot) = stored_snapshot(&key, as_buffer).await {
+                found = Some((key, snapshot));
                 break;
             }
         }
-        emit(Event::SnapshotFound {
-            id,
-            snapshot,
-            has_uploads,
-        });
+        emit(Event::SnapshotFound { id, found });
     });
 }
 
-async fn stored_snapshot(key: SnapshotKey, as_buffer: bool) -> Option<JsValue> {
+async fn stored_snapshot(key: &SnapshotKey, as_buffer: bool) -> Option<JsValue> {
     let found = JsFuture::from(snapshot_get(&key.to_string())).await.ok()?;
     for_executors(found.dyn_into().ok()?, as_buffer).await
 }

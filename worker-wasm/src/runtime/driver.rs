@@ -215,11 +215,7 @@ impl Runtime {
             }
             Event::CheckpointSent { attempt, is_new } => self.checkpoint_sent(attempt, is_new),
             Event::CheckpointFetched { attempt, data } => self.checkpoint_fetched(attempt, data),
-            Event::SnapshotFound {
-                id,
-                snapshot,
-                has_uploads,
-            } => self.announce_turn(id, snapshot, has_uploads),
+            Event::SnapshotFound { id, found } => self.announce_turn(id, found),
             Event::Unsupported(language) => {
                 self.features = self.features.without_language(language)
             }

@@ -9,6 +9,7 @@ use wasm_bindgen::JsValue;
 use web_sys::MessagePort;
 
 use super::pool::ExecutorId;
+use super::turns::SnapshotKey;
 use crate::messages::ToRuntime;
 
 /// The function through which browser callbacks pass events to the event loop.
@@ -48,12 +49,10 @@ pub(super) enum Event {
         attempt: AttemptId,
         data: Option<ArrayBuffer>,
     },
-    /// The snapshot for an executor's turn, in the form of a file's content; null if the device has none.
+    /// The snapshot for an executor's turn, if the device has one: its key, and its content in the form of a file's.
     SnapshotFound {
         id: ExecutorId,
-        snapshot: JsValue,
-        /// Whether it is a snapshot with uploaded wheels.
-        has_uploads: bool,
+        found: Option<(SnapshotKey, JsValue)>,
     },
     /// An earlier visit found that this language cannot run here.
     Unsupported(Language),

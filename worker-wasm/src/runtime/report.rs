@@ -72,17 +72,13 @@ pub(crate) enum Delivery {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Derived {
     /// Asks for a turn, and for the snapshot of this recipe.
-    Turn {
-        recipe: String,
-        /// The executor leaves the job's uploaded wheels alone until it reports [`Self::Uploads`].
-        defers_uploads: bool,
-    },
+    Turn(String),
     /// The buffer before this message is the bytecode of the job's file of this name.
     Cache(String),
     /// The code of wheels runs from now on.
     Compiled,
-    /// Uploaded wheels take part from now on. It may never come.
-    Uploads,
+    /// The job's uploaded wheel of this name takes part from now on.
+    Upload(String),
     /// The buffer before this message is the next part of the snapshot.
     SnapshotPart,
     /// Job code runs from now on. This ends the turn, and the snapshot.
@@ -124,15 +120,10 @@ pub(crate) fn parse(text: &str, max_value_bytes: usize) -> Result<Report, Malfor
         Some(("memory", megabytes)) => {
             return megabytes.parse().map(Report::Memory).or(Err(Malformed));
         }
-        Some((kind @ ("turn" | "turn-without-uploads"), recipe)) => {
-            return Ok(Report::Derived(Derived::Turn {
-                recipe: recipe.into(),
-                defers_uploads: kind != "turn",
-            }));
-        }
+        Some(("turn", recipe)) => return Ok(Report::Derived(Derived::Turn(recipe.into()))),
+        Some(("upload", name)) => return Ok(Report::Derived(Derived::Upload(name.into()))),
         Some(("cache", name)) => return Ok(Report::Derived(Derived::Cache(name.into()))),
         None if text == "compiled" => return Ok(Report::Derived(Derived::Compiled)),
-        None if text == "uploads" => return Ok(Report::Derived(Derived::Uploads)),
         None if text == "snapshot-part" => return Ok(Report::Derived(Derived::SnapshotPart)),
         Some(("snapshot-end", state)) => {
             let is_whole = state == "1";

@@ -247,14 +247,7 @@ impl Sandbox {
     }
 
     /// Tells an executor that its turn has come, and what the device has derived from the files in `list`.
-    pub(super) fn post_turn(
-        &self,
-        id: ExecutorId,
-        list: &str,
-        snapshot: JsValue,
-        is_common: bool,
-        room: u64,
-    ) {
+    pub(super) fn post_turn(&self, id: ExecutorId, list: &str, snapshot: JsValue, room: u64) {
         let Some(executor) = self.executors.get(&id) else {
             return;
         };
@@ -269,7 +262,6 @@ impl Sandbox {
             ("isTurn", true.into()),
             ("caches", caches.into()),
             ("snapshot", snapshot),
-            ("isCommon", is_common.into()),
             ("maxSnapshotBytes", (room as f64).into()),
         ]);
         let port = &executor.listener.port;

@@ -4,10 +4,12 @@
 //! another with the same wheels has its turn, and then gets what the device has by now.
 //!
 //! Jobs of all keys share that data, and an uploaded wheel is untrusted code. So bytecode is kept only for the server's
-//! wheels, and only until a wheel's code runs. The key of a snapshot is computed here. It is the common one, of the
-//! server's wheels alone, until the job's uploads take part in the executor. From then on it covers those too, and
-//! nothing changes it back. A wheel's code can thus neither affect nor delay a job that does not name that wheel.
+//! wheels, and only until a wheel's code runs. The key of a snapshot is computed here. It covers the server's wheels, and
+//! each upload from the moment when that takes part in the executor. Nothing takes an upload out again, and a job gets
+//! only snapshots whose uploads it has. A wheel's code can thus neither affect nor delay a job that does not name it.
 
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
 use std::fmt;
 
 use shared::ids::Digest32;
@@ -25,27 +27,65 @@ pub(crate) fn max_snapshot_bytes(spare_mb: u32) -> u64 {
     (u64::from(spare_mb) * 1_000_000 / COPIES_WHILE_TAKEN).min(MAX_SNAPSHOT_BYTES)
 }
 
-/// Whether a job's file is one of the server's wheels. An uploaded wheel is named by its hash.
-pub(crate) fn is_servers_wheel(name: &str) -> bool {
-    let stem = name
-        .strip_prefix(WHEELS)
-        .and_then(|it| it.strip_suffix(".whl"));
-    stem.is_some_and(|it| it.parse::<Digest32>().is_err())
+/// Returns the hash by which an uploaded wheel is named; `None` for any other file of a job.
+pub(crate) fn upload_hash(name: &str) -> Option<Digest32> {
+    let stem = name.strip_prefix(WHEELS)?.strip_suffix(".whl")?;
+    stem.parse().ok()
 }
 
+pub(crate) fn is_servers_wheel(name: &str) -> bool {
+    name.starts_with(WHEELS) && upload_hash(name).is_none()
+}
+
+/// The start of the name of a snapshot with uploads. `pages/file-cache.js` evicts those first.
+const UPLOADS_PREFIX: &str = "uploads:";
+
 /// The name of a snapshot in the device's cache.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct SnapshotKey {
-    /// The hash of the runtime, the wheels and the recipe.
-    digest: Digest32,
-    pub(crate) has_uploads: bool,
+    /// The hash of the runtime, the server's wheels and the recipe.
+    common: Digest32,
+    /// The hashes of the uploaded wheels that have taken part.
+    uploads: BTreeSet<Digest32>,
+}
+
+impl SnapshotKey {
+    pub(crate) fn has_uploads(&self) -> bool {
+        !self.uploads.is_empty()
+    }
+
+    fn parse_with_uploads(name: &str) -> Option<Self> {
+        let parts = name.strip_prefix(UPLOADS_PREFIX)?.split(' ');
+        let mut hashes = parts.map(|it| it.parse().ok());
+        Some(Self {
+            common: hashes.next()??,
+            uploads: hashes.collect::<Option<_>>()?,
+        })
+    }
+
+    /// Returns the snapshots to try for a job with all of this key's uploads, given the names of those in the cache.
+    ///
+    /// An executor that rejects a snapshot writes one with at least the same uploads, so those with more come first.
+    pub(crate) fn candidates(&self, stored: &[String]) -> Vec<Self> {
+        let stored = stored.iter().filter_map(|it| Self::parse_with_uploads(it));
+        let is_usable = |it: &Self| it.common == self.common && it.uploads.is_subset(&self.uploads);
+        let mut keys = Vec::from_iter(stored.filter(is_usable));
+        keys.sort_by_key(|it| Reverse(it.uploads.len()));
+        keys.push(Self {
+            common: self.common,
+            uploads: BTreeSet::new(),
+        });
+        keys
+    }
 }
 
 impl fmt::Display for SnapshotKey {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // `pages/file-cache.js` evicts the snapshots with this prefix first.
-        let prefix = if self.has_uploads { "uploads:" } else { "" };
-        write!(formatter, "{prefix}{}", self.digest)
+        if self.has_uploads() {
+            formatter.write_str(UPLOADS_PREFIX)?;
+        }
+        write!(formatter, "{}", self.common)?;
+        (self.uploads.iter()).try_for_each(|hash| write!(formatter, " {hash}"))
     }
 }
 
@@ -62,13 +102,12 @@ struct Asker<Part> {
     id: ExecutorId,
     /// The digest of the runtime and the server's wheels.
     sources: Digest32,
-    /// The digest of the runtime and all wheels. It equals `sources` unless some are uploaded.
-    wheels: Digest32,
-    recipe: Digest32,
+    /// The hashes of the job's uploaded wheels.
+    uploads: BTreeSet<Digest32>,
+    /// The key of the snapshot that it would write now.
+    key: SnapshotKey,
     stage: Stage,
     has_compiled: bool,
-    /// Whether uploaded wheels take part in the executor.
-    has_uploads: bool,
     /// The bytes that its snapshot may still take.
     room: u64,
     /// `None` once the snapshot is complete or too large.
@@ -76,42 +115,17 @@ struct Asker<Part> {
 }
 
 impl<Part> Asker<Part> {
-    fn key(&self, has_uploads: bool) -> SnapshotKey {
-        let wheels = if has_uploads {
-            self.wheels
-        } else {
-            self.sources
-        };
-        let digest = Digest32::of(format!("{wheels}{}", self.recipe).as_bytes());
-        SnapshotKey {
-            digest,
-            has_uploads,
-        }
-    }
-
-    /// The snapshots that it may restore, in the order of preference.
-    fn candidates(&self) -> Vec<SnapshotKey> {
-        let own = (self.wheels != self.sources).then(|| self.key(true));
-        let common = (!self.has_uploads).then(|| self.key(false));
-        own.into_iter().chain(common).collect()
-    }
-
     /// Whether this executor is deriving data that `other` needs.
     fn blocks(&self, other: &Self) -> bool {
-        let may_run_uploads = self.has_compiled && self.has_uploads;
-        let is_needed = if may_run_uploads {
-            self.wheels == other.wheels
-        } else {
-            self.sources == other.sources
-        };
-        self.stage == Stage::Holding && is_needed
+        let is_needed = !self.has_compiled || self.key.uploads.is_subset(&other.uploads);
+        self.stage == Stage::Holding && self.sources == other.sources && is_needed
     }
 }
 
-/// Returns the digest of the runtime and the selected wheels of a signed file list, with their names and order.
-fn digest_of(file_list: &str, is_selected: impl Fn(&str) -> bool) -> Digest32 {
+/// Returns the digest of the runtime and the server's wheels in a signed file list, with their names and order.
+fn sources_of(file_list: &str) -> Digest32 {
     let files = read_file_list(file_list);
-    let files = files.filter(|(name, _)| *name == RUNTIME_FILE || is_selected(name));
+    let files = files.filter(|(name, _)| *name == RUNTIME_FILE || is_servers_wheel(name));
     let lines = files.map(|(name, file)| format!("{} {name}\n", file.hash));
     Digest32::of(lines.collect::<String>().as_bytes())
 }
@@ -133,14 +147,18 @@ impl<Part> Turns<Part> {
         if self.find(id).is_some() {
             return None;
         }
+        let sources = sources_of(file_list);
+        let files = read_file_list(file_list);
         self.0.push(Asker {
             id,
-            sources: digest_of(file_list, is_servers_wheel),
-            wheels: digest_of(file_list, |name| name.starts_with(WHEELS)),
-            recipe: Digest32::of(recipe.as_bytes()),
+            sources,
+            uploads: files.filter_map(|(name, _)| upload_hash(name)).collect(),
+            key: SnapshotKey {
+                common: Digest32::of(format!("{sources}{recipe}").as_bytes()),
+                uploads: BTreeSet::new(),
+            },
             stage: Stage::Waiting,
             has_compiled: false,
-            has_uploads: false,
             room: Self::RECORD_BYTES,
             parts: Some(Vec::new()),
         });
@@ -154,15 +172,19 @@ impl<Part> Turns<Part> {
         waiting.map(|it| it.id).collect()
     }
 
-    /// Begins a turn that is due. Returns its executor, and the snapshots to look for.
-    pub(crate) fn begin_next(&mut self) -> Option<(ExecutorId, Vec<SnapshotKey>)> {
+    /// Begins a turn that is due. Returns its executor, and the key that covers all of its job's wheels.
+    pub(crate) fn begin_next(&mut self) -> Option<(ExecutorId, SnapshotKey)> {
         let is_due = |it: &Asker<Part>| {
             it.stage == Stage::Waiting && !self.0.iter().any(|other| other.blocks(it))
         };
         let index = self.0.iter().position(is_due)?;
         let next = &mut self.0[index];
         next.stage = Stage::Holding;
-        Some((next.id, next.candidates()))
+        let whole = SnapshotKey {
+            common: next.key.common,
+            uploads: next.uploads.clone(),
+        };
+        Some((next.id, whole))
     }
 
     pub(crate) fn is_waiting(&self, id: ExecutorId) -> bool {
@@ -196,16 +218,18 @@ impl<Part> Turns<Part> {
         }
     }
 
-    /// Notes that the job's uploaded wheels, if it has any, take part in this executor from now on.
-    pub(crate) fn note_uploads(&mut self, id: ExecutorId) {
-        if let Some(asker) = self.find(id) {
-            asker.has_uploads = asker.wheels != asker.sources;
+    /// Notes that an uploaded wheel takes part in this executor from now on.
+    pub(crate) fn note_upload(&mut self, id: ExecutorId, hash: Digest32) {
+        if let Some(asker) = self.find(id).filter(|it| it.uploads.contains(&hash)) {
+            asker.key.uploads.insert(hash);
         }
     }
 
-    /// Whether this executor's snapshot would be the one that all jobs with the same wheels of the server get.
-    pub(crate) fn is_common(&self, id: ExecutorId) -> bool {
-        self.0.iter().any(|it| it.id == id && !it.has_uploads)
+    /// Notes that an executor gets a snapshot. Its uploads have written that file, so even reading it counts.
+    pub(crate) fn note_snapshot(&mut self, id: ExecutorId, key: &SnapshotKey) {
+        for hash in &key.uploads {
+            self.note_upload(id, *hash);
+        }
     }
 
     /// Adds a part to an executor's snapshot. The snapshot is dropped if it gets too large, or `part` is missing.
@@ -225,7 +249,7 @@ impl<Part> Turns<Part> {
     /// Returns the key and the parts of an executor's snapshot, once.
     pub(crate) fn take_snapshot(&mut self, id: ExecutorId) -> Option<(SnapshotKey, Vec<Part>)> {
         let asker = self.find(id)?;
-        Some((asker.key(asker.has_uploads), asker.parts.take()?))
+        Some((asker.key.clone(), asker.parts.take()?))
     }
 
     fn find(&mut self, id: ExecutorId) -> Option<&mut Asker<Part>> {
@@ -255,8 +279,7 @@ mod tests {
     fn key(files: &[(&str, &str)], recipe: &str) -> SnapshotKey {
         let mut turns = Turns::<()>::new();
         turns.ask(A, &list(files), recipe).unwrap();
-        turns.note_uploads(A);
-        turns.take_snapshot(A).unwrap().0
+        turns.begin_next().unwrap().1
     }
 
     fn begun(turns: &mut Turns<u8>) -> Vec<ExecutorId> {
@@ -305,7 +328,7 @@ mod tests {
         assert_eq!(begun(&mut turns), [A]);
         turns.note_compiled(A);
         assert_eq!(begun(&mut turns), []);
-        turns.note_uploads(A);
+        turns.note_upload(A, Digest32::of(b"own"));
         assert_eq!(begun(&mut turns), [C]);
         turns.end(C);
         assert_eq!(begun(&mut turns), []);
@@ -330,31 +353,53 @@ mod tests {
         }
     }
 
+    /// The key of a snapshot with NumPy and the uploaded wheels of these contents.
+    fn key_with(contents: &[&str], recipe: &str) -> SnapshotKey {
+        SnapshotKey {
+            uploads: (contents.iter().map(|it| Digest32::of(it.as_bytes()))).collect(),
+            ..key(&[RUNTIME, NUMPY], recipe)
+        }
+    }
+
     #[test]
-    fn a_snapshot_is_the_common_one_until_uploads_take_part() {
-        let name = uploaded("own");
-        let with_upload = [RUNTIME, NUMPY, (&name, "own")];
-        let (own, common) = (key(&with_upload, "a"), key(&[RUNTIME, NUMPY], "a"));
-        assert!(own.to_string().starts_with("uploads:") && !common.has_uploads);
+    fn a_snapshots_key_covers_the_uploads_that_have_taken_part() {
+        let [x, y, z] = ["x", "y", "z"].map(uploaded);
+        let files = list(&[RUNTIME, NUMPY, (&x, "x"), (&y, "y"), (&z, "z")]);
         let mut turns = Turns::<u8>::new();
         for id in [A, B, C] {
-            turns.ask(id, &list(&with_upload), "a").unwrap();
+            turns.ask(id, &files, "a").unwrap();
         }
+        let whole = key_with(&["x", "y", "z"], "a");
+        assert_eq!(turns.begin_next(), Some((A, whole)));
 
-        assert_eq!(turns.begin_next(), Some((A, vec![own, common])));
-        assert!(turns.is_common(A));
-        assert_eq!(turns.take_snapshot(A), Some((common, vec![])));
-        turns.end(A);
+        turns.note_upload(B, upload_hash(&x).unwrap());
+        turns.note_upload(B, Digest32::of(b"another job's"));
+        assert_eq!(turns.ask(B, &files, "a"), None);
+        turns.note_snapshot(C, &key_with(&["y"], "a"));
+        turns.note_upload(C, upload_hash(&z).unwrap());
+        for (id, uploads) in [(A, &[][..]), (B, &["x"]), (C, &["y", "z"])] {
+            assert_eq!(turns.take_snapshot(id).unwrap().0, key_with(uploads, "a"));
+        }
+    }
 
-        assert_eq!(turns.begin_next(), Some((B, vec![own, common])));
-        turns.note_uploads(B);
-        assert_eq!(turns.ask(B, &list(&with_upload), "a"), None);
-        assert!(!turns.is_common(B));
-        assert_eq!(turns.take_snapshot(B), Some((own, vec![])));
-        turns.end(B);
-
-        turns.note_uploads(C);
-        assert_eq!(turns.begin_next(), Some((C, vec![own])));
+    #[test]
+    fn a_job_gets_only_snapshots_whose_uploads_it_has() {
+        let stored = [
+            key_with(&["x"], "a"),
+            key_with(&["x", "y"], "a"),
+            key_with(&["x", "foreign"], "a"),
+            key_with(&["x"], "b"),
+            key_with(&[], "a"),
+        ];
+        let names = stored.each_ref().map(ToString::to_string);
+        assert!(names[0].starts_with("uploads:") && !names[4].starts_with("uploads:"));
+        let candidates = |uploads| key_with(uploads, "a").candidates(&names);
+        let expected =
+            |indices: &[usize]| Vec::from_iter(indices.iter().map(|it| stored[*it].clone()));
+        assert_eq!(candidates(&["x", "y", "z"]), expected(&[1, 0, 4]));
+        assert_eq!(candidates(&["x", "z"]), expected(&[0, 4]));
+        assert_eq!(candidates(&["y"]), expected(&[4]));
+        assert_eq!(candidates(&[]), expected(&[4]));
     }
 
     #[test]

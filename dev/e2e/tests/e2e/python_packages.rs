@@ -55,13 +55,16 @@ async fn snapshot(kind: BrowserKind) -> Result<()> {
     let path = main.to_str().context("UTF-8")?;
     let wheel = artifacts::python_wheels()?.join("six-1.17.0-py2.py3-none-any.whl");
     let upload = ["--package", wheel.to_str().context("UTF-8")?];
+    let unrelated = artifacts::python_wheels()?.join("threadpoolctl-3.6.0-py3-none-any.whl");
+    let two_uploads = [upload, ["--package", unrelated.to_str().context("UTF-8")?]].concat();
     let mut results = Vec::new();
-    // An upload that is not imported early leaves the snapshot the common one. Otherwise the job has its own.
+    // Only an upload that is imported early is part of the snapshot's key.
     for (imports, packages, is_restored) in [
         ("", &upload[..], false),
         ("", &[][..], true),
         ("import six\n", &upload[..], false),
         ("import six\n", &upload[..], true),
+        ("import six\n", &two_uploads[..], true),
     ] {
         fs::write(&main, [imports, DRAWS].concat())?;
         let run = ["run", path, "--deterministic", "--seed", "5"];

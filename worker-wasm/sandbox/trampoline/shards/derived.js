@@ -25,19 +25,16 @@ function postDerived(bytes, report) {
 /**
  * Waits until no other executor derives data from the same wheels. The result is `Turn` in `languages/README.md`.
  * @param {string} recipe all that a snapshot depends on, besides the runtime and the wheels
- * @param {boolean} [defersUploads] the runtime's promise to call `useUploads` before an uploaded wheel takes part
  */
-export async function takeTurn(recipe, defersUploads) {
-  postReport((defersUploads ? 'turn-without-uploads\t' : 'turn\t') + recipe);
-  const { caches, snapshot, isCommon, maxSnapshotBytes } = await new NativePromise((resolve) => (beginTurn = resolve));
+export async function takeTurn(recipe) {
+  postReport('turn\t' + recipe);
+  const { caches, snapshot, maxSnapshotBytes } = await new NativePromise((resolve) => (beginTurn = resolve));
   beginTurn = null;
   derivedFiles = filesOf(caches, undefined, storedFileOf);
   return {
     snapshot: snapshot === null ? undefined : storedFileOf(snapshot, ''),
     maxSnapshotBytes,
-    coversUploads: true,
-    isCommon,
-    useUploads: () => postReport('uploads'),
+    useUpload: (/** @type {string} */ name) => postReport('upload\t' + name),
     /** @param {Record<string, Uint8Array>} entries */
     cache(entries) {
       for (const name of keys(entries)) postDerived(entries[name], 'cache\t' + name);

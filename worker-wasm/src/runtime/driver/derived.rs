@@ -10,33 +10,25 @@ use super::Runtime;
 use crate::runtime::contents::{find_snapshot, store_derived, store_snapshot};
 use crate::runtime::pool::ExecutorId;
 use crate::runtime::report::Derived;
-use crate::runtime::turns::{is_servers_wheel, max_snapshot_bytes};
+use crate::runtime::turns::{SnapshotKey, is_servers_wheel, max_snapshot_bytes, upload_hash};
 
 impl Runtime {
     /// Handles a report. `None` if it is out of place, above all once job code may have run in the executor.
     pub(super) fn on_derived(&mut self, id: ExecutorId, report: &Derived) -> Option<()> {
         // This report only takes a right away, so it counts in every state.
-        if *report == Derived::Uploads {
-            self.turns.note_uploads(id);
+        if let Derived::Upload(name) = report {
+            self.turns.note_upload(id, upload_hash(name)?);
             return Some(());
         }
         // An executor that runs out finishes its load, unless it would have to wait.
-        if self.pool.is_running_out(id) && !matches!(report, Derived::Turn { .. }) {
+        if self.pool.is_running_out(id) && !matches!(report, Derived::Turn(_)) {
             self.sandbox.take_last_buffer(id);
             return Some(());
         }
         let list = self.pool.first_load(id)?.files.as_deref()?;
         match report {
-            Derived::Turn {
-                recipe,
-                defers_uploads,
-            } => {
-                self.turns.ask(id, list, recipe)?;
-                if !defers_uploads {
-                    self.turns.note_uploads(id);
-                }
-            }
-            Derived::Uploads => {}
+            Derived::Turn(recipe) => self.turns.ask(id, list, recipe)?,
+            Derived::Upload(_) => {}
             Derived::Cache(name) => {
                 let buffer = self.sandbox.take_buffers(id, 1)?.pop()?;
                 let (_, file) = read_file_list(list).find(|(listed, _)| listed == name)?;
@@ -55,7 +47,7 @@ impl Runtime {
             }
             Derived::SnapshotEnd { is_whole } => {
                 if let Some((key, parts)) = self.turns.take_snapshot(id).filter(|_| *is_whole) {
-                    store_snapshot(key, &parts);
+                    store_snapshot(&key, &parts);
                 }
                 self.turns.end(id);
             }
@@ -69,17 +61,17 @@ impl Runtime {
         for id in self.turns.retain(|id| self.pool.first_load(id).is_some()) {
             self.pool.stop_waiting(id);
         }
-        while let Some((id, keys)) = self.turns.begin_next() {
+        while let Some((id, whole)) = self.turns.begin_next() {
             self.pool.restart_load(now, id);
-            find_snapshot(id, keys, self.needs_buffers(), &self.emit);
+            find_snapshot(id, whole, self.needs_buffers(), &self.emit);
         }
     }
 
-    pub(super) fn announce_turn(&mut self, id: ExecutorId, snapshot: JsValue, has_uploads: bool) {
-        // An uploaded wheel has written that file, so even reading it counts.
-        if has_uploads {
-            self.turns.note_uploads(id);
-        }
+    pub(super) fn announce_turn(&mut self, id: ExecutorId, found: Option<(SnapshotKey, JsValue)>) {
+        let snapshot = found.map_or(JsValue::NULL, |(key, snapshot)| {
+            self.turns.note_snapshot(id, &key);
+            snapshot
+        });
         let Some(list) = self.pool.first_load(id).and_then(|it| it.files.as_deref()) else {
             return self.pool.stop_waiting(id);
         };
@@ -89,8 +81,7 @@ impl Runtime {
             false => max_snapshot_bytes(self.pool.spare_memory_mb(|it| self.turns.is_waiting(it))),
         };
         self.turns.allow(id, room);
-        let is_common = self.turns.is_common(id);
-        self.sandbox.post_turn(id, list, snapshot, is_common, room);
+        self.sandbox.post_turn(id, list, snapshot, room);
     }
 
     /// WebKit lets no executor read a blob.
