@@ -88,7 +88,7 @@ export function job(code, { files: contents = {}, args = {}, seed = 1, hasItems 
 }
 
 /**
- * Starts an executor as a page without turns does, which keeps no snapshots.
+ * Starts an executor that keeps no snapshots. Its `compile` takes a turn for a job, and returns the bytecode that has grown.
  * @param {Record<string, Uint8Array>} cache the device's bytecode
  * @param {boolean} hasUnsafeWasmGc whether the device is like iOS 18
  * @param {object} members further ones of the host
@@ -109,7 +109,7 @@ export async function startExecutor(cache = {}, hasUnsafeWasmGc = false, members
     restartClock() {},
     itemFiles: () => itemFiles,
     bytesJson: (/** @type {Uint8Array} */ bytes) => `{"$bytes":${buffers.push(bytes.slice()) - 1}}`,
-    cached: (/** @type {string} */ name) => cache[name],
+    cached: (/** @type {string} */ name) => cache[name] && storedFile(Buffer.from(cache[name])),
     ...members,
   };
   const end = 8 + Number(pack.toString('latin1', 0, 8));
@@ -132,7 +132,15 @@ export async function startExecutor(cache = {}, hasUnsafeWasmGc = false, members
     const [error, stack] = JSON.parse(reply.slice(1));
     return { error, stack };
   }
-  return { runtime, call, lines, buffers };
+
+  /** @param {ReturnType<typeof job>} first */
+  async function compile(first) {
+    const grown = {};
+    const turn = { maxSnapshotBytes: 0, useUpload() {}, cache: (/** @type {object} */ entries) => Object.assign(grown, entries), end() {} };
+    await runtime.preload(first, async () => turn);
+    return grown;
+  }
+  return { runtime, call, compile, lines, buffers };
 }
 
 /** @typedef {{ bytecode: Record<string, Buffer>, snapshots: Record<string, Buffer>, maxSnapshotBytes: number }} Device */

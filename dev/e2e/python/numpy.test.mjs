@@ -6,7 +6,7 @@ import { job, nativeResult, numpyFromPypi, program, startExecutor, wheels } from
 const files = wheels('numpy');
 // Later executors start from this bytecode.
 const first = await startExecutor();
-const cache = await first.runtime.preload(job('import numpy.random', { files }));
+const cache = await first.compile(job('import numpy.random', { files }));
 
 async function assertSameBits({ call }, installed = files) {
   const result = await call(job(program('same_bits.py'), { files: installed }));

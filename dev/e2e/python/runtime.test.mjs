@@ -155,7 +155,7 @@ test('wheels are installed by their scheme, and uploaded ones are never compiled
   };
   const loaded = job('def run():\n  import own, pure, more\n  from own import named  # unused1\n  return own.alias.n', { files });
   const cold = await startExecutor();
-  const cache = await cold.runtime.preload(loaded);
+  const cache = await cold.compile(loaded);
   assert.deepEqual(Object.keys(cache), [':wheels/own.whl']);
   const index = JSON.parse(Buffer.from(cache[':wheels/own.whl']).toString('latin1').split('\n')[1]);
   assert.deepEqual(index.map(([path]) => path), ['own/__init__.py', 'own/named.py', 'own/used.py']);
@@ -181,12 +181,12 @@ test('NumPy draws the same numbers from source, from cached bytecode and when wa
   const code = 'import numpy as np\nx = np.random.rand()\ndef run(): return x';
   const files = wheels('numpy');
   const first = await startExecutor({ ':wheels/numpy.whl': Buffer.from('another version\n[]\n') });
-  const cache = await first.runtime.preload(job(code, { files }));
+  const cache = await first.compile(job(code, { files }));
   assert.equal(await first.call(job(code, { files, seed: 2 })), 0.43599490214200376);
   assert.equal(await first.call(job(code, { files, seed: 1 })), 0.417022004702574);
 
   const second = await startExecutor(cache);
-  assert.equal(await second.runtime.preload(job(code, { files })), undefined);
+  assert.deepEqual(await second.compile(job(code, { files })), {});
   const compiled = 'import sys\nseen = []\nsys.addaudithook(lambda event, args: event == "compile" and seen.append(str(args[1])))\n'
     + 'import numpy.random\n[name for name in seen if name.endswith("__init__.py")]';
   assert.deepEqual(await second.call(job(`# environ\n${compiled}`, { files })), []);

@@ -125,7 +125,6 @@ class Launch {
    * @param {Host} host
    * @param {Job} job
    * @param {TakeTurn} [takeTurn]
-   * @returns {Promise<Record<string, Uint8Array> | undefined>} without a turn, the cache entries that have grown
    */
   async begin(variant, host, job, takeTurn) {
     const { wheels } = this;
@@ -143,22 +142,20 @@ class Launch {
     /^/.test('');
     const takesSnapshot = this.isWanted && (this.maxSnapshotBytes ?? 0) >= MIN_SNAPSHOT_BYTES;
     if (wanted.length === 0 && !takesSnapshot) turn?.end();
-    if (wanted.length === 0 && this.stored !== undefined) return undefined;
+    if (wanted.length === 0 && this.stored !== undefined) return;
 
     // Restoring would need memory for a second interpreter.
     this.stored = undefined;
     const python = await this.startBare();
     try {
-      const entries = wanted.length > 0 ? wheels.compile(python, wanted) : undefined;
-      if (turn === undefined) return entries;
-      turn.cache(entries ?? {});
+      const entries = wanted.length > 0 ? wheels.compile(python, wanted) : {};
+      turn?.cache(entries);
     } catch {
       // A damaged wheel, as above.
       this.python = undefined;
       this.dropEarlyImports();
     }
     if (wanted.length > 0 && !takesSnapshot) turn?.end();
-    return undefined;
   }
 
   /**

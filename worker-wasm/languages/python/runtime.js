@@ -9,7 +9,7 @@
  * @property {() => JobFiles} itemFiles
  * @property {(bytes: Uint8Array) => string} bytesJson
  * @property {boolean} [hidesTime]
- * @property {(fileName: string) => StoredFile | Uint8Array | undefined} cached
+ * @property {(fileName: string) => StoredFile | undefined} cached
  * @property {(fraction: number) => void} progress
  * @property {(encode: () => Uint8Array) => void} checkpoint
  * @property {() => Uint8Array | undefined} restored
@@ -232,7 +232,7 @@ function createRuntime(boot, variant, host) {
   return {
     /**
      * @param {Job} job
-     * @param {TakeTurn} [takeTurn] Pages of earlier releases have none.
+     * @param {TakeTurn} [takeTurn] absent if job code has run here
      */
     preload(job, takeTurn) {
       launch = new Launch(boot, entropy, host, job);

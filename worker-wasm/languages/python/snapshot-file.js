@@ -42,7 +42,7 @@ class SnapshotReader {
    * @param {StoredFile} file
    */
   constructor(file) {
-    this.file = /** @type {Required<StoredFile>} */ (file);
+    this.file = file;
     const end = file.size - 8;
     const [length, checksum] = new Int32Array(this.file.read(end, file.size).buffer);
     /** @type {SnapshotHeader} */

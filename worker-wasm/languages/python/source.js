@@ -1,8 +1,8 @@
 // @ts-check
 // Stored bytes that are read in parts: wheels, bytecode and snapshots.
 
-/** @typedef {{ bytes: () => Uint8Array, size: number, read?: (from: number, to: number) => Uint8Array }} StoredFile */
-/** @typedef {StoredFile & { hash: string }} JobFile Pages of earlier releases give no `read`. */
+/** @typedef {{ bytes: () => Uint8Array, size: number, read: (from: number, to: number) => Uint8Array }} StoredFile */
+/** @typedef {StoredFile & { hash: string }} JobFile */
 /** @typedef {Record<string, JobFile>} JobFiles */
 
 /** Each read of a Blob asks another process, so a file that is read this often is copied into memory. */
@@ -24,14 +24,14 @@ class Source {
   /** @type {(from: number, to: number) => Uint8Array} The result must not be changed. */
   read(from, to) {
     const { file } = this;
-    if (this.copy === undefined && file?.read && (this.reads += 1) < READS_BEFORE_COPY) return file.read(from, Math.min(to, this.size));
+    if (this.copy === undefined && file !== undefined && (this.reads += 1) < READS_BEFORE_COPY) return file.read(from, Math.min(to, this.size));
     this.copy ??= /** @type {StoredFile} */ (file).bytes();
     return this.copy.subarray(from, to);
   }
 
   /** Frees the copy until the file is read often again. */
   release() {
-    if (this.file?.read) [this.copy, this.reads] = [undefined, 0];
+    if (this.file !== undefined) [this.copy, this.reads] = [undefined, 0];
   }
 
   get memoryBytes() {

@@ -67,7 +67,7 @@ class Wheels {
     return uploads;
   }
 
-  /** @param {(fileName: string) => StoredFile | Uint8Array | undefined} cached */
+  /** @param {(fileName: string) => StoredFile | undefined} cached */
   useBytecode(cached) {
     for (const [name, wheel] of this.all) if (!wheel.isUploaded) wheel.bytecode = new BytecodeCache(cached(name));
   }
