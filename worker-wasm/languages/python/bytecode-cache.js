@@ -37,13 +37,6 @@ class BytecodeCache {
     const modules = new Map([...this.ranges].map(([path, range]) => [path, this.source.read(...range)]));
     for (const [path, code] of added) modules.set(path, code);
     const index = JSON.stringify([...modules].map(([path, code]) => [path, code.length]));
-    const parts = [new TextEncoder().encode(`${BYTECODE_VERSION}\n${index}\n`), ...modules.values()];
-    const entry = new Uint8Array(parts.reduce((sum, part) => sum + part.length, 0));
-    let at = 0;
-    for (const part of parts) {
-      entry.set(part, at);
-      at += part.length;
-    }
-    return entry;
+    return joinedBytes([new TextEncoder().encode(`${BYTECODE_VERSION}\n${index}\n`), ...modules.values()]);
   }
 }

@@ -27,7 +27,19 @@ export const FASTER_LINKING = [
     'var libData=HEAP8.slice(data,data+dataSize);',
     'var libData=HEAPU8.slice(data,data+dataSize);_free(data);HEAPU32[handle+28>>>2]=HEAPU32[handle+32>>>2]=0;',
   ],
-  // Each exported global is probed by provoking an exception, whose stack trace is the expensive part.
+  // See `libraries.js`. Each exported global is otherwise probed by provoking an exception, which walks the whole stack.
+  [
+    'handle)=>{var metadata=getDylinkMetadata(binary);',
+    'handle)=>{var prepared=ArrayBuffer.isView(binary)?Module.prepareLibrary?.(binary):undefined;'
+      + 'binary=prepared?.binary??binary;var metadata=getDylinkMetadata(binary);',
+  ],
+  ['relocateExports(instance.exports,memoryBase)', 'relocateExports(instance.exports,memoryBase,prepared?.exportsOnlyConstants)'],
+  [
+    '(exports,memoryBase=0)=>{function relocateExport(name,value){if(isImmutableGlobal(value)){',
+    '(exports,memoryBase=0,areConstant)=>{function relocateExport(name,value){'
+      + 'if(areConstant?value instanceof WebAssembly.Global:isImmutableGlobal(value)){',
+  ],
+  // Where the probe remains, the exception needs no stack trace.
   [
     'for(var e in exports){relocated[e]=relocateExport(e,exports[e])}',
     'var limit=Error.stackTraceLimit;Error.stackTraceLimit=0;'

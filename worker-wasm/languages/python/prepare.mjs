@@ -103,8 +103,9 @@ const definitions = Object.entries({
   BYTECODE_VERSION: `pyodide ${JSON.parse(read('package.json')).version}, format 1`,
 }).map(([name, value]) => `const ${name} = ${JSON.stringify(value)};`);
 const scripts = [
-  'start.js', 'filesystem.js', 'verdict.js', 'source.js', 'zip.js', 'side-module.js', 'blas.js', 'bytecode-cache.js', 'wheels.js', 'stack.js', 'time-zone.js',
-  'early-imports.js', 'uploads.js', 'stubs.js', 'snapshot-file.js', 'snapshot.js', 'launch.js', 'command.js', 'runtime.js', 'run.js',
+  'start.js', 'filesystem.js', 'verdict.js', 'source.js', 'zip.js', 'side-module.js', 'libraries.js', 'blas.js', 'bytecode-cache.js', 'wheels.js',
+  'stack.js', 'time-zone.js', 'early-imports.js', 'uploads.js', 'stubs.js', 'snapshot-file.js', 'snapshot.js', 'launch.js', 'command.js',
+  'runtime.js', 'run.js',
 ].map(here);
 const script = Buffer.from([...definitions, ...scripts].join('\n'));
 const pack = Buffer.concat([Buffer.from(String(script.length).padStart(8, '0')), script, ...Object.values(given)]);

@@ -48,6 +48,7 @@ async function boot(randomByte, restore) {
   });
   try {
     const onModule = (module) => {
+      module.prepareLibrary = prepareLibrary;
       if (restore) module.API.restoreSnapshot = () => restore(module);
       return module;
     };

@@ -1,13 +1,17 @@
 // @ts-check
 // A reader and editor for the WebAssembly modules in wheels. It adds entries, and existing ones keep their indices.
 
-const SECTION = { type: 1, import: 2, function: 3, export: 7, element: 9, code: 10, data: 11 };
+const SECTION = { type: 1, import: 2, function: 3, global: 6, export: 7, element: 9, code: 10, data: 11 };
 const KIND = { function: 0, table: 1, memory: 2, global: 3, tag: 4 };
 const OPCODE = {
-  end: 0x0b, call: 0x10, callIndirect: 0x11, drop: 0x1a, localGet: 0x20, globalGet: 0x23,
-  load: 0x28, store: 0x36, constant: 0x41, add: 0x6a,
+  block: 0x02, loop: 0x03, if: 0x04, else: 0x05, try: 0x06, end: 0x0b, branch: 0x0c, branchIf: 0x0d, delegate: 0x18,
+  call: 0x10, callIndirect: 0x11, drop: 0x1a, localGet: 0x20, globalGet: 0x23,
+  load: 0x28, store: 0x36, constant: 0x41, equals: 0x46, add: 0x6a,
 };
 const I32 = 0x7f;
+const NO_RESULT = 0x40;
+/** Types below this byte have further bytes. */
+const FIRST_PLAIN_TYPE = 0x69;
 const FUNCTION_TYPE = 0x60;
 const WASM_HEADER = [0, 0x61, 0x73, 0x6d, 1, 0, 0, 0];
 
@@ -25,6 +29,20 @@ const expectKnown = (condition) => {
 /** Signed LEB128 of 32 bits. For a number that is not negative, it is also valid as unsigned. @returns {number[]} */
 function leb128(/** @type {number} */ value) {
   return value >= -64 && value < 64 ? [value & 127] : [(value & 127) | 128, ...leb128(value >> 7)];
+}
+
+/** @type {(parts: ArrayLike<number>[]) => number} */
+const lengthOf = (parts) => parts.reduce((sum, part) => sum + part.length, 0);
+
+/** @param {ArrayLike<number>[]} parts */
+function joinedBytes(parts) {
+  const bytes = new Uint8Array(lengthOf(parts));
+  let at = 0;
+  for (const part of parts) {
+    bytes.set(part, at);
+    at += part.length;
+  }
+  return bytes;
 }
 
 class WasmReader {
@@ -62,6 +80,50 @@ class WasmReader {
     return items;
   }
 
+  /** Reads an instruction, and returns its opcode. It knows no SIMD, atomics, tables or garbage collection. */
+  instruction() {
+    const opcode = this.byte();
+    if (opcode >= 0x45 && opcode <= 0xc4) return opcode;
+    if (opcode >= 0x28 && opcode <= 0x3e) {
+      // A larger alignment announces the index of a memory.
+      expectKnown(this.number() < 64);
+      this.number();
+      return opcode;
+    }
+    switch (opcode) {
+      case 0x00: case 0x01: case 0x05: case 0x0b: case 0x0f: case 0x19: case 0x1a: case 0x1b:
+        break;
+      case 0x02: case 0x03: case 0x04: case 0x06: {
+        const type = this.byte();
+        expectKnown(type <= NO_RESULT || (type >= FIRST_PLAIN_TYPE && type < 128));
+        break;
+      }
+      case 0x07: case 0x08: case 0x09: case 0x0c: case 0x0d: case 0x10: case 0x18:
+      case 0x20: case 0x21: case 0x22: case 0x23: case 0x24: case 0x41: case 0x42:
+        this.number();
+        break;
+      case 0x0e:
+        this.list((it) => it.number());
+        this.number();
+        break;
+      case 0x11:
+        this.number();
+        this.number();
+        break;
+      case 0x43: case 0x44:
+        this.at += opcode === 0x43 ? 4 : 8;
+        break;
+      default: {
+        // Saturating conversions, `memory.copy` and `memory.fill`.
+        const operation = opcode === 0xfc ? this.number() : Infinity;
+        expectKnown(operation < 8 || operation === 10 || operation === 11);
+        if (operation >= 10) this.number();
+        if (operation === 10) this.number();
+      }
+    }
+    return opcode;
+  }
+
   /** Reads an entry of the import section, and returns its kind and its first number, which is a function's type. */
   importEntry() {
     const kind = (this.sized(), this.sized(), this.byte());
@@ -87,6 +149,7 @@ class SideModule {
     const kinds = this.read(SECTION.import).list((it) => it.importEntry().kind);
     expectKnown(kinds.includes(KIND.table) && kinds.includes(KIND.memory) && this.section(SECTION.element));
     this.importedFunctions = kinds.filter((kind) => kind === KIND.function).length;
+    this.importedGlobals = kinds.filter((kind) => kind === KIND.global).length;
     this.types = this.read(SECTION.type).list((it) => {
       expectKnown(it.byte() === FUNCTION_TYPE);
       return { parameters: it.sized(), results: it.sized() };
@@ -119,6 +182,19 @@ class SideModule {
     return exports.filter(({ kind, position }) => kind === KIND.function && position in this.bodies);
   }
 
+  /** Whether each exported global is immutable, and so an address in the module's static data. */
+  exportsOnlyConstants() {
+    const hasGlobals = this.sections.some((it) => it.id === SECTION.global);
+    const areConstant = (hasGlobals ? this.read(SECTION.global) : new WasmReader(Uint8Array.of(0))).list((it) => {
+      expectKnown(it.byte() >= FIRST_PLAIN_TYPE);
+      const isConstant = it.byte() === 0;
+      while (it.instruction() !== OPCODE.end);
+      return isConstant;
+    });
+    const exports = this.read(SECTION.export).list((it) => ({ kind: (it.sized(), it.byte()), index: it.number() }));
+    return exports.every(({ kind, index }) => kind !== KIND.global || areConstant[index - this.importedGlobals]);
+  }
+
   /** The static data, which starts at `__memory_base`. */
   data() {
     const reader = this.read(SECTION.data);
@@ -145,8 +221,6 @@ class SideModule {
   }
 
   encode() {
-    /** @type {(parts: ArrayLike<number>[]) => number} */
-    const lengthOf = (parts) => parts.reduce((sum, part) => sum + part.length, 0);
     /** @type {ArrayLike<number>[][]} */
     const sections = this.sections.map(({ id, bytes, added }) => {
       /** @type {ArrayLike<number>[]} */
@@ -159,13 +233,6 @@ class SideModule {
       }
       return [[id, ...leb128(lengthOf(content))], ...content];
     });
-    const parts = [WASM_HEADER, ...sections.flat()];
-    const binary = new Uint8Array(lengthOf(parts));
-    let at = 0;
-    for (const part of parts) {
-      binary.set(part, at);
-      at += part.length;
-    }
-    return binary;
+    return joinedBytes([WASM_HEADER, ...sections.flat()]);
   }
 }

@@ -163,6 +163,11 @@ fn snapshots_pass_their_tests_in_node() -> Result<()> {
     test_in_node("dev/e2e/python/snapshots.test.mjs")
 }
 
+#[test]
+fn changes_to_libraries_pass_their_tests_in_node() -> Result<()> {
+    test_in_node("dev/e2e/python/libraries.test.mjs")
+}
+
 mod builders {
     #[test]
     fn bundle_does_not_depend_on_the_nodejs_version_that_builds_it() -> anyhow::Result<()> {
