@@ -114,7 +114,7 @@ def on_device(text: str) -> None:
     frame = sys._getframe(1)
     variables = {**frame.f_globals, **frame.f_locals}
     read = {it.id for it in ast.walk(ast.parse(text)) if isinstance(it, ast.Name) and isinstance(it.ctx, ast.Load)}
-    given = {name: variables[name] for name in sorted(read & frame.f_locals.keys())}
+    given = {name: variables[name] for name in sorted(read.intersection(frame.f_locals))}
     if "self" in given:
         given["self"] = Case()
     lines = [f"def _statements({', '.join(given)}):\n", *(f"    {it}\n" for it in text.splitlines())]
