@@ -320,6 +320,27 @@ def test_run_is_hybrid_unless_an_option_excludes_that(directory, state):  # noqa
     assert run(directory, body, "--timeout-ms", "60000") == (["True"], note)
 
 
+@pytest.mark.slow
+def test_single_process_draws_from_a_seeded_generator_in_order_while_devices_help(directory, state):  # noqa: F811
+    definitions = """
+        import random
+        def prepare():
+            random.seed(1)
+        def draw(number):
+            time.sleep(0.15)
+            return random.random() if number % 4 == 3 else None
+    """
+    body = """
+        with multiprocessing.Pool(1, prepare) as pool:
+            generator = random.Random(1)
+            for _ in range(2):
+                drawn = [it for it in pool.map(draw, range(60), 1) if it is not None]
+                print(drawn == [generator.random() for _ in range(15)])
+    """
+    output, messages = run(directory, body, "--no-keep", definitions=definitions)
+    assert output == ["True", "True"] and sides(messages)[1] > 0, messages
+
+
 def test_call_that_only_devices_can_run_raises_its_doubt(directory, state):  # noqa: F811
     body = """
         with multiprocessing.Pool(2) as pool:

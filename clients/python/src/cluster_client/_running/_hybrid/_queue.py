@@ -338,7 +338,7 @@ class SharedQueue:
         # A single process must make its calls in order, so nothing may overtake followers that it has not run yet.
         if local.capacity == 1 and self.reserved:
             return None, None
-        due = [attempt.tasks for attempt in self._offered if not attempt.may_be_passed(now)]
+        due = [attempt.tasks for attempt in self._offered if not attempt.may_be_passed(now, local.capacity)]
         candidates = filter(None, map(self._first_unreserved, [self._queued, *due]))
         first = min(candidates, key=_position_of, default=None)
         if first or local.is_full:

@@ -14,6 +14,7 @@ from ..._errors import ClusterError
 from ..._packing._calls._batch_options import BatchOptions
 from ..._packing._calls._exact import ExactRequests
 from ..._packing._calls._request import Request, ResultReader
+from ..._packing._pickling._state_uses import seeds_with_constant
 from ..._packing._results._reading import TentativeResult
 from ..._support._task import Outcome
 from ._check import Check, Sample
@@ -90,6 +91,8 @@ class Attempt(Future[list[Outcome]]):
         """Like `prepare`, in a hybrid run. Raises `CannotTravel` if the calls must stay local."""
         assert isinstance(request.factory, ExactRequests)
         self.is_tentative = True
+        if request.seeded or seeds_with_constant(request.batch_options.options.initializer):
+            self.function.is_seeded = True
         may_stop = request.is_batch or request.calls == len(self.tasks)
         batch_options = request.batch_options.for_attempts(
             needs_other_machine=needs_other_machine, is_divisible=may_stop
@@ -126,8 +129,13 @@ class Attempt(Future[list[Outcome]]):
         with contextlib.suppress(InvalidStateError):
             self.set_exception(error)
 
-    def may_be_passed(self, now: float) -> bool:
-        """Whether local processes may take later tasks first. They keep the order until devices have helped."""
+    def may_be_passed(self, now: float, processes: int) -> bool:
+        """Whether local processes may take later tasks first. They keep the order until devices have helped.
+
+        A single process always keeps it if a call may turn out to draw from a seeded generator.
+        """
+        if processes == 1 and self.function.is_seeded:
+            return False
         return now < self.stuck_at and self.function.has_helped
 
     def count_tasks_in(self, request: Request) -> int:

@@ -101,6 +101,8 @@ class Function:
         self.is_banned = False
         #: Whether a call has left state behind, so that the function must run as in a pool without devices.
         self.has_state = False
+        #: Whether its calls may draw from a default generator that the program has seeded.
+        self.is_seeded = False
         #: Whether a device's result has had output or files. None before the first result.
         self.has_effects: bool | None = None
         #: A reason why devices have failed, which the user is told after the next successful local task.
