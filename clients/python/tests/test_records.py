@@ -3,6 +3,7 @@
 import argparse
 import dataclasses
 import decimal
+import functools
 import http
 import io
 import ipaddress
@@ -23,7 +24,7 @@ from environment import offered
 from cluster_client import CannotTravel, Cluster, ClusterError, ClusterExecutor, DeviceDiffers
 from cluster_client._codec._decoder import loads
 from cluster_client._codec._encoder import Encoder, dumps
-from cluster_client._codec._format import Unsupported
+from cluster_client._codec._format import Unsupported, skipped_method
 from cluster_client._codec._registry import Policy
 from cluster_client._codec._stand_ins import class_of
 
@@ -370,3 +371,18 @@ def test_record_is_found_in_another_private_module():
     result = stats.linregress([1, 2, 3], [1, 2, 4])
     module = type(result).__module__.encode()
     assert loads(dumps(result, ()).replace(module, module[:-1] + b"_")) == result
+
+
+def test_new_that_only_allocates_is_no_cause_for_doubt_in_result_types():
+    def allocate(cls):
+        return object.__new__(cls)
+
+    class Dispatched:
+        __new__ = functools.wraps(allocate)(lambda cls: allocate(cls))
+
+    class Single:
+        def __new__(cls):
+            return vars(cls).get("instance") or object.__new__(cls)
+
+    assert [skipped_method(Dispatched, is_named=it) for it in (True, False)] == [None, "__new__"]
+    assert skipped_method(Single, is_named=True) == "__new__"

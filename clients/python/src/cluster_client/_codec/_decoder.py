@@ -71,7 +71,7 @@ def loads(message: bytes | bytearray, classes: Sequence[type] = (), policy: Poli
     if decoder.refused:
         raise CannotTravel(f"A result has objects that would lack methods here: add {as_option(decoder.refused)}")
     for kind in decoder.rebuilt:
-        if method := _format.skipped_method(kind):
+        if method := _format.skipped_method(kind, is_named=policy is not None and kind in policy.types):
             text = (
                 f"A result has an instance of {kind.__qualname__}, which was copied attribute by attribute: its "
                 f"{method} did not run. If that matters, return plain data and build the instance here"

@@ -144,8 +144,21 @@ def is_python_class(kind: type) -> bool:
     return bool(kind.__flags__ & _HEAP_TYPE) and not is_native
 
 
-def skipped_method(kind: type) -> str | None:
-    """A method of the class through which `pickle` might give another object than a copy, such as a singleton."""
+def _only_allocates(new: object) -> bool:
+    """Whether a `__new__` does nothing but call the inherited one, apart from its decorators."""
+    while hasattr(new, "__wrapped__"):
+        new = new.__wrapped__
+    if not isinstance(new, types.FunctionType):
+        return False
+    code = new.__code__
+    return {"__new__"} < set(code.co_names) <= {"__new__", "object", "super"} and set(code.co_freevars) <= {"__class__"}
+
+
+def skipped_method(kind: type, *, is_named: bool) -> str | None:
+    """A method of the class through which `pickle` might give another object than a copy, such as a singleton.
+
+    `is_named` means that the user has put the class into `result_types`.
+    """
     for base in kind.__mro__[:-1]:
         for name in ("__new__", "__reduce__", "__reduce_ex__", "__setstate__", "__getstate__"):
             function = getattr(vars(base).get(name), "__func__", vars(base).get(name))
@@ -153,7 +166,7 @@ def skipped_method(kind: type) -> str | None:
                 continue
             if name == "__new__":
                 # Subclasses of built-in values need `__new__` just to set their content.
-                only_copies = issubclass(kind, STORAGE)
+                only_copies = issubclass(kind, STORAGE) or (is_named and _only_allocates(function))
             elif name in ("__setstate__", "__getstate__"):
                 only_copies = function.__globals__.get("__name__") in _registry.STATE_COPIERS
             else:
