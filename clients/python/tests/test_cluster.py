@@ -129,6 +129,11 @@ def test_aggregate_without_failed_items_raises_unless_they_are_skipped(cluster: 
     assert cluster.run(tens, items=[1, 2, 3], reducer="sum:n", on_shard_error="skip").result(60) == {"n": 50}
 
 
+def test_sum_that_a_float_would_round_is_an_exact_integer(cluster: Cluster, tmp_path: Path) -> None:
+    job = cluster.run(program(tmp_path, "return { n: item, x: 1 / 3 }"), items=[2**53 - 1, 2], reducer="sum:n,x")
+    assert job.result(60) == {"n": 2**53 + 1, "x": 2 / 3}
+
+
 def test_grid_is_swept_and_searched(cluster: Cluster, tmp_path: Path) -> None:
     lift = program(tmp_path, "return item.x > 0.2 ? { lift: item.shape.length * item.n } : null")
     grid = {"shape": ["1", "a,b"], "n": range(1, 6, 2), "x": "0..0.3..0.1"}

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 import time
 from collections.abc import Iterator
 from concurrent.futures import CancelledError
@@ -18,6 +19,8 @@ from ._reasons import Notes, reporting
 from ._results import Restorer, follow
 
 _ENDED = ("done", "failed")
+#: A longer sum is one of magnitudes, and stays a float, as in the command and the JavaScript client.
+_EXACT_INTEGER = re.compile(r"-?\d{1,21}")
 
 
 @dataclass(frozen=True)
@@ -180,7 +183,9 @@ class Job:
             return _returned(result, is_python=is_python)
         if result.get("reducer", {}).get("type") == "collect" and isinstance(result["aggregate"], list):
             return [_returned(run, is_python=is_python) for run in result["aggregate"]]
-        return result["aggregate"]
+        exact = result.get("aggregateExact", {})
+        integers = {name: int(digits) for name, digits in exact.items() if _EXACT_INTEGER.fullmatch(digits)}
+        return result["aggregate"] | integers if integers else result["aggregate"]
 
 
 def _log_lines(block: bytes) -> list[LogLine]:
