@@ -107,7 +107,7 @@ export class Script {
 
   async verdict(): Promise<string> {
     if (this.#functions.size > 0) await this.#flush();
-    if (this.#reported === undefined) throw new ClusterError('The server has no timeline of this client: make calls first, or upgrade the server');
+    if (this.#reported === undefined) throw new ClusterError('The server has no timeline of this client: make calls first');
     const timeline = await this.#http.request({ path: `/api/sessions/${this.#reported.id}/timeline?spans=0` });
     return (timeline as { verdict: { text: string } }).verdict.text;
   }
@@ -167,7 +167,9 @@ export class Script {
     });
     if (body === this.#sent.body && (this.#open === 0 || Date.now() < this.#sent.at + ALIVE_MS)) return;
     const request = { method: 'POST', path: '/api/sessions', headers: { 'content-type': 'application/json' }, isQuiet: true } as const;
-    const response = await this.#http.request({ ...request, body, signal: AbortSignal.timeout(REQUEST_LIMIT_MS) });
+    // The pauses between retries would keep the process alive, and those of several clients would overlap for ever.
+    const response = await this.#http.request({ ...request, body, isSingleAttempt: true, signal: AbortSignal.timeout(REQUEST_LIMIT_MS) });
+    if (response === undefined) return;
     this.#reported = response as { id: string; cancelled: boolean };
     this.#sent = { body, at: Date.now() };
     // Jobs may have been submitted between the cancellation and this response.
