@@ -57,7 +57,6 @@ struct Worker {
     cores: Option<CoreUse>,
     no_jit: Option<Handicap>,
     is_memory_hidden: bool,
-    is_introduced: bool,
     visit: Option<Visit>,
 }
 
@@ -92,7 +91,6 @@ impl Devices {
             cores: None,
             no_jit: None,
             is_memory_hidden: false,
-            is_introduced: false,
             visit: None,
         };
         known.workers.entry(worker.clone()).or_insert(new);
@@ -112,7 +110,6 @@ impl Devices {
         let known = &mut *self.known();
         let worker = known.workers.get_mut(worker)?;
         (worker.name, worker.cores) = (name.and_then(DeviceName::unless_blank), cores);
-        worker.is_introduced = true;
         if let Some(visit) = worker.visit.as_mut().filter(|it| it.name != worker.name) {
             visit.name.clone_from(&worker.name);
             known
@@ -156,14 +153,6 @@ impl Devices {
         known
             .unsaved_visits
             .insert(visit.worker.clone(), visit.clone());
-    }
-
-    /// False for a page of an earlier release, which cannot decode one.
-    pub(crate) fn takes_briefings(&self, worker: &WorkerId) -> bool {
-        self.known()
-            .workers
-            .get(worker)
-            .is_some_and(|it| it.is_introduced)
     }
 
     pub(crate) fn credit(&self, worker: &WorkerId, more: Totals) {

@@ -236,11 +236,6 @@ impl Dispatch {
         let _ = self.mailbox.send(Message::EndScript(script)).await;
     }
 
-    /// Tells a worker whether an admin has paused it, now and after each change.
-    pub(crate) async fn watch_pause(&self, session: WorkerSessionId) {
-        let _ = self.mailbox.send(Message::WatchPause(session)).await;
-    }
-
     /// Reports that a session resumed at another node this long ago. It ends here if it has no connection; a connection
     /// that has been silent since is closed.
     pub(crate) async fn release_session(&self, session: WorkerSessionId, since: Duration) {

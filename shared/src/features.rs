@@ -40,7 +40,7 @@ impl Feature {
 
 /// A bit set of the properties that a job can require of a device: WebAssembly features, a GPU, and being a different
 /// machine from the server. A device's set also has a bit for each language that it cannot run, and the facts behind its
-/// [handicaps](crate::handicap), which servers of earlier releases ignore.
+/// [handicaps](crate::handicap).
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct FeatureSet(pub u16);
 

@@ -114,7 +114,7 @@ impl JobId {
 
 /// The end of a job's id, which all jobs of a session share. Assignments sign the id, so a device can list and refuse a
 /// client's script as a whole without a further message.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct ScriptId([u8; 6]);
 
 impl ClientSessionId {

@@ -153,7 +153,6 @@ impl Session {
             Input::RunOverLimit(attempts) => self.results_over_limit(&attempts),
             Input::Status(status) => self.worker_status = Some(status),
             Input::Update(update) => self.send_joined(&ToServer::Update(update)),
-            Input::WatchPause => self.send_joined(&ToServer::WatchPause),
             Input::Brief(request) => self.send_joined(&ToServer::Brief(request)),
             Input::SandboxAlive => self.alive_at = now.mono,
             Input::Slots(slots) => self.config.slots = slots.max(1),
@@ -339,6 +338,7 @@ impl Session {
             Ok(ToWorker::Key(announcement)) => drop(self.keys.accept(&announcement)),
             Ok(ToWorker::Briefing(briefing)) => self.notice(Notice::Briefing(briefing)),
             Ok(ToWorker::Pause(pause)) => self.notice(Notice::Pause(pause)),
+            Ok(ToWorker::ScriptEnded(script)) => self.notice(Notice::ScriptEnded(script)),
             Ok(ToWorker::Renewed(renewed)) => {
                 self.keep_token(renewed.token);
                 self.notice(Notice::Renewed);
@@ -364,6 +364,7 @@ impl Session {
             ToWorker::Time(_)
             | ToWorker::Briefing(_)
             | ToWorker::Pause(_)
+            | ToWorker::ScriptEnded(_)
             | ToWorker::Assign(_)
             | ToWorker::Disposed(_)
             | ToWorker::Revoke(_)
@@ -388,6 +389,7 @@ impl Session {
         self.link.joined();
         self.next_beat = now.mono.plus(BEAT_INTERVAL_MS);
         self.notice(Notice::Joined);
+        self.notice(Notice::Pause(welcome.pause));
         self.send_tickets(&welcome.unknown);
         self.batches.resend_finished();
     }

@@ -24,7 +24,7 @@ pub use to_worker::{
     WorkerLimits,
 };
 
-use crate::ids::{AttemptId, JobId, Nonce, ScriptId};
+use crate::ids::{AttemptId, Nonce};
 
 /// The WebSocket subprotocol.
 pub const SUBPROTOCOL: &str = "cluster.v1";
@@ -36,8 +36,8 @@ pub struct ProtocolVersion(pub u16);
 
 impl ProtocolVersion {
     /// The version that this build speaks. A change to a leaf, a message or the interface of the runtime bundles needs
-    /// a new one. `Hello` keeps its layout, so that an old page is told to reload.
-    pub const CURRENT: Self = Self(3);
+    /// a new one. `Hello` and `Bye` keep their layout, so that a page of another version is told to reload.
+    pub const CURRENT: Self = Self(4);
 }
 
 /// Attempts `first .. first + count` of one leaf.
@@ -47,7 +47,7 @@ pub struct AttemptRange {
     pub nonce: Nonce,
     /// Position of the first attempt in the leaf.
     pub first: u32,
-    /// Number of attempts. It is at least 1, except in [`Self::end_of`].
+    /// Number of attempts, at least 1.
     pub count: u32,
 }
 
@@ -58,21 +58,6 @@ impl AttemptRange {
             first: attempt.index,
             count: 1,
         }
-    }
-
-    /// The range whose revocation says that a script has ended. It is empty, so pages of earlier releases ignore it.
-    pub fn end_of(script: ScriptId) -> Self {
-        let job = JobId::from_bytes([0; 16]).in_script(script);
-        Self {
-            nonce: Nonce::from_bytes(*job.as_bytes()),
-            first: 0,
-            count: 0,
-        }
-    }
-
-    /// The inverse of [`Self::end_of`].
-    pub fn ended_script(self) -> Option<ScriptId> {
-        (self.count == 0).then(|| JobId::from_bytes(*self.nonce.as_bytes()).script())
     }
 
     /// Returns the positions in the leaf; empty if `first + count` overflows.

@@ -248,8 +248,7 @@ impl DeviceIdentity {
         others.iter().all(|other| other.profile != self.profile)
     }
 
-    /// Whether both devices claim to compute identical results. Workers of earlier releases leave the browser out of
-    /// their numeric class, and votes from other nodes name none.
+    /// Whether both devices claim to compute identical results. Votes from other nodes name no browser.
     pub(crate) fn is_like(self, other: Self) -> bool {
         let browsers = self.browser.zip(other.browser);
         self.class == other.class && browsers.is_none_or(|(own, other)| own == other)

@@ -35,7 +35,7 @@ pub trait BlobIndex {
     ) -> StoreFuture<Option<u64>>;
 
     /// Records a file that a worker uploaded as part of a result. It is kept as long as the result of that
-    /// shard, or without a shard as long as any result of the job.
+    /// shard. Earlier releases stored rows without a shard, which are kept as long as any result of the job.
     fn add_result_file(
         &self,
         result: (JobId, Option<ShardIndex>),

@@ -28,9 +28,11 @@ pub(crate) async fn upload(
     Query(query): Query<HashMap<String, String>>,
     request: Request,
 ) -> Result<Response, ApiError> {
-    // Tabs of earlier releases name no shard.
     let shard = query.get("shard").and_then(|it| it.parse().ok());
-    let shard = shard.map(ShardIndex);
+    let Some(shard) = shard.map(ShardIndex) else {
+        let problem = "The query must name the result's shard, as in ?shard=0.";
+        return reject(request, ApiError::BadRequest(problem.into()));
+    };
     let (job, owner) = match authorise(&app, session, job).await {
         Ok(authorised) => authorised,
         Err(error) => return reject(request, error),

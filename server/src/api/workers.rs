@@ -177,9 +177,7 @@ pub(crate) async fn name(
 /// Updates this node's copy of a device's name, and the worker's page if it is connected here.
 pub(crate) async fn show_new_name(app: &App, worker: &WorkerId) -> Result<(), ApiError> {
     let device = app.devices.load(worker).await?;
-    if app.devices.takes_briefings(worker)
-        && let Some(session) = app.dispatch.session_of(worker.clone()).await?
-    {
+    if let Some(session) = app.dispatch.session_of(worker.clone()).await? {
         app.dispatch.brief(session, device, Vec::new());
     }
     Ok(())

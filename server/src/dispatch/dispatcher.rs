@@ -172,7 +172,6 @@ impl Dispatcher {
                 }
             }
             Message::EndScript(script) => self.effects.end_script(script),
-            Message::WatchPause(session) => self.effects.watch_pause(session),
             Message::ReleaseSession(session, since) => {
                 if !self.effects.keeps_socket(session, since) {
                     self.step(Event::WorkerLeft { session }).await;

@@ -40,7 +40,6 @@ pub(super) enum Message<D> {
     Dismiss(Dismissed, oneshot::Sender<u64>),
     Drain(WorkerSessionId, oneshot::Sender<()>),
     ApplyPauses,
-    WatchPause(WorkerSessionId),
     EndScript(ScriptId),
     ReleaseSession(WorkerSessionId, Duration),
     Learn(Box<Reputation>),

@@ -55,7 +55,6 @@ struct Socket {
     round_trip_ms: Option<u32>,
     known_contents: BTreeSet<Digest32>,
     preparation: Preparation,
-    watches_pause: bool,
 }
 
 /// The contents of the welcome message.
@@ -67,9 +66,10 @@ struct Greeting {
 }
 
 impl Session {
-    fn send_pause(&self) {
-        if let Some(socket) = self.socket.as_ref().filter(|it| it.watches_pause) {
-            socket.outbox.send(&ToWorker::Pause(self.pause.clone()));
+    /// Drops the message unless the worker has been welcomed, because nothing may precede a welcome.
+    fn send(&self, message: &ToWorker) {
+        if let Some(socket) = self.socket.as_ref().filter(|it| it.greeting.is_none()) {
+            socket.outbox.send(message);
         }
     }
 }
@@ -93,7 +93,6 @@ impl Sessions {
             }),
             round_trip_ms: None,
             known_contents: BTreeSet::new(),
-            watches_pause: false,
             preparation: match join.resumes || pause.is_some() {
                 true => Preparation::Over,
                 false => Preparation::Undecided,
@@ -165,20 +164,11 @@ impl Sessions {
             credits.push(Event::Credit { session, limit });
             revocations.extend(pause.is_some().then_some(Event::WorkerPaused { session }));
             known.pause = pause;
-            known.send_pause();
+            known.send(&ToWorker::Pause(known.pause.clone()));
         }
         // All credits go first, or one worker's queued shards would move to another that is about to be paused.
         credits.append(&mut revocations);
         credits
-    }
-
-    pub(super) fn watch_pause(&mut self, session: WorkerSessionId) {
-        if let Some(known) = self.known.get_mut(&session)
-            && let Some(socket) = &mut known.socket
-        {
-            socket.watches_pause = true;
-            known.send_pause();
-        }
     }
 
     /// Detaches a closed connection from its session. Returns false if the connection had been replaced.
@@ -299,10 +289,14 @@ impl Sessions {
     }
 
     pub(super) fn send_to_all(&self, message: &ToWorker) {
-        let sockets = self.known.values().filter_map(|it| it.socket.as_ref());
-        // Nothing may precede a welcome.
-        for socket in sockets.filter(|it| it.greeting.is_none()) {
-            socket.outbox.send(message);
+        for session in self.known.values() {
+            session.send(message);
+        }
+    }
+
+    pub(super) fn send(&self, session: WorkerSessionId, message: &ToWorker) {
+        if let Some(session) = self.known.get(&session) {
+            session.send(message);
         }
     }
 
@@ -338,6 +332,7 @@ impl Sessions {
             token: greeting.token,
             unknown,
             limits: greeting.limits,
+            pause: known.pause.clone(),
         };
         Some((welcome, greeting.challenge))
     }

@@ -67,7 +67,6 @@ pub(super) fn message(
         | ToServer::Credit { .. }
         | ToServer::Leave
         | ToServer::Device(_)
-        | ToServer::WatchPause
         | ToServer::Arithmetic(_) => Ok(()),
     }
 }

@@ -155,7 +155,6 @@ impl Connection {
             | ToServer::Arithmetic(_)
             | ToServer::Update(_)
             | ToServer::Brief(_)
-            | ToServer::WatchPause
             | ToServer::Status(_) => return Err(Violation.into()),
         };
         checks::hello(&hello)?;
@@ -339,10 +338,6 @@ impl Connection {
             }
             ToServer::Brief(request) => {
                 self.brief(me, *request);
-                return Ok(());
-            }
-            ToServer::WatchPause => {
-                self.gateway.dispatch.watch_pause(me.claims.session).await;
                 return Ok(());
             }
             ToServer::Leave => Report::Leave,

@@ -30,7 +30,7 @@ fn session_of(assigned: &Assigned) -> Option<Digest32> {
 
 async fn upload(client: &Client, token: &str, job: &str, bytes: &[u8]) -> Response {
     let (path, headers) = (
-        format!("/api/content/results/{job}"),
+        format!("/api/content/results/{job}?shard=0"),
         [("x-worker-token", token)],
     );
     client

@@ -162,7 +162,7 @@ async fn unsupported_protocol_version_is_rejected() {
     let server = TestServer::start().await;
     let mut worker = Worker::connect(&server.url).await;
     let hello = Hello {
-        version: ProtocolVersion(1),
+        version: ProtocolVersion(ProtocolVersion::CURRENT.0 - 1),
         ..Offer::invited(&server.client.invite().await).hello()
     };
     worker.send_message(&ToServer::Hello(Box::new(hello))).await;

@@ -22,10 +22,12 @@ pub(crate) async fn listed(client: &Client, list: &str, field: &str) -> Value {
     entries.map(|it| it[field].clone()).collect()
 }
 
-/// Asks for the worker's pause. The response also proves that the server has handled all earlier messages.
-async fn watch_pause(worker: &mut Worker) -> Option<AdminPause> {
-    worker.send_message(&ToServer::WatchPause).await;
-    next_pause(worker).await
+/// Sends a credit, and waits for the response to a later message, which proves that the server has handled it.
+async fn give_credit(worker: &mut Worker, limit: u32) {
+    worker.send_message(&ToServer::Credit { limit }).await;
+    worker.send_message(&ToServer::Brief(Box::default())).await;
+    let message = worker.next().await;
+    assert!(matches!(message, ToWorker::Briefing(_)), "{message:?}");
 }
 
 async fn next_pause(worker: &mut Worker) -> Option<AdminPause> {
@@ -51,7 +53,7 @@ async fn pause_covers_every_tab_survives_a_crash_and_names_the_admin() {
         by: "ada".parse().ok(),
     });
     let mut worker = Worker::join(&server.url, &ada.invite().await).await;
-    assert_eq!(watch_pause(&mut worker).await, None);
+    assert_eq!(worker.welcome().pause, None);
     post(&ada, "pause", json!({"workers": ["worker-native"]})).await;
     assert_eq!(next_pause(&mut worker).await, by_ada);
     server.kill();
@@ -63,8 +65,8 @@ async fn pause_covers_every_tab_survives_a_crash_and_names_the_admin() {
     for resume in [true, false] {
         let mut tab =
             Worker::offer(&server.url, &Offer::with_token(worker.welcome(), resume)).await;
-        tab.send_message(&ToServer::Credit { limit: 64 }).await;
-        assert_eq!(watch_pause(&mut tab).await, by_ada);
+        assert_eq!(tab.welcome().pause, by_ada);
+        give_credit(&mut tab, 64).await;
         tabs.push(tab);
     }
     assert_eq!(
@@ -82,28 +84,14 @@ async fn resuming_respects_the_credit_that_the_volunteer_set_meanwhile() {
     let server = TestServer::start().await;
     let (client, mut worker) = (&server.client, server.worker().await);
     post(client, "pause", json!({"all": true})).await;
+    assert_eq!(next_pause(&mut worker).await, Some(AdminPause { by: None }));
     submit(client).await;
-    worker.send_message(&ToServer::Credit { limit: 0 }).await;
-    assert_eq!(
-        watch_pause(&mut worker).await,
-        Some(AdminPause { by: None })
-    );
+    give_credit(&mut worker, 0).await;
     post(client, "resume", json!({"all": true})).await;
     assert_eq!(next_pause(&mut worker).await, None);
     assert_eq!(listed(client, "workers", "inFlightCount").await, json!([0]));
     worker.send_message(&ToServer::Credit { limit: 1 }).await;
     worker.assigned().await;
-}
-
-#[tokio::test]
-async fn page_of_an_earlier_release_is_paused_without_a_new_message() {
-    let server = TestServer::start().await;
-    let (client, mut worker) = (&server.client, server.worker().await);
-    post(client, "pause", json!({"all": true})).await;
-    submit(client).await;
-    assert_eq!(listed(client, "workers", "inFlightCount").await, json!([0]));
-    post(client, "resume", json!({"all": true})).await;
-    assert!(matches!(worker.next().await, ToWorker::Assign(_)));
 }
 
 #[tokio::test]

@@ -4,9 +4,7 @@ use serde_json::{Value, json};
 use shared::envelope::Task;
 use shared::ids::Digest32;
 use shared::job::environment_id;
-use shared::wire::{
-    AttemptRange, Rejected, RejectionReason, Stage, ToServer, ToWorker, WorkerStatus,
-};
+use shared::wire::{Rejected, RejectionReason, Stage, ToServer, ToWorker, WorkerStatus};
 
 use crate::groups::{as_worker, credential, invite_to};
 use crate::support::{Assigned, Offer, TestServer, Worker, held, returned};
@@ -139,8 +137,8 @@ async fn end_of_a_script_is_announced_once_and_ends_its_preparations() {
     assert_left_alone(&mut first, &done).await;
 
     report(true).await;
-    let end = AttemptRange::end_of(done.leaf.jobs[0].job.script());
-    assert_eq!(first.next().await, ToWorker::Revoke(vec![end]));
+    let script = done.leaf.jobs[0].job.script();
+    assert_eq!(first.next().await, ToWorker::ScriptEnded(script));
     report(true).await;
     assert_left_alone(&mut first, &done).await;
     let mut newcomer = join(&server, 2, &invite, cold()).await;

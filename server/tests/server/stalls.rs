@@ -49,6 +49,7 @@ async fn bring(worker: &mut Worker, assigned: &Assigned) {
             | ToWorker::Key(_)
             | ToWorker::Briefing(_)
             | ToWorker::Pause(_)
+            | ToWorker::ScriptEnded(_)
             | ToWorker::Renewed(_)
             | ToWorker::Bye { .. } => {}
         }

@@ -103,10 +103,7 @@ impl Session {
     pub(super) fn revoked(&mut self, ranges: &[AttemptRange]) {
         let mut stop = Vec::new();
         for range in ranges {
-            match range.ended_script() {
-                Some(script) => self.notice(Notice::ScriptEnded(script)),
-                None => stop.extend(self.batches.forget(*range).running),
-            }
+            stop.extend(self.batches.forget(*range).running);
         }
         if !self.parked.is_empty() {
             let capacity = MAX_REVOKED_EARLY.saturating_sub(self.revoked_early.len());

@@ -125,6 +125,7 @@ impl Tab {
             worker: "worker-1".parse().unwrap(),
             token: "token".into(),
             unknown: unknown.to_vec(),
+            pause: None,
             limits: WorkerLimits {
                 max_result_bytes: 1 << 20,
                 max_frame_bytes: 1 << 21,
@@ -849,7 +850,7 @@ fn revoked_attempts_stop_and_are_not_reported() {
 fn the_end_of_a_script_is_passed_on() {
     let mut tab = Tab::joined();
     let script = JobId::from_bytes([7; 16]).script();
-    tab.frame(&ToWorker::Revoke(vec![AttemptRange::end_of(script)]));
+    tab.frame(&ToWorker::ScriptEnded(script));
     let notice = Action::Notice(Notice::ScriptEnded(script));
     assert!(tab.other.contains(&notice));
 }

@@ -77,8 +77,6 @@ pub enum Input {
     Update(ShardUpdate),
     /// Dropped unless the worker has joined.
     Brief(Box<BriefingRequest>),
-    /// Asks for [`Notice::Pause`] until the connection ends. Dropped unless the worker has joined.
-    WatchPause,
     /// The sandbox responded to a ping, so its attempts count as running.
     SandboxAlive,
     /// The number of slots has changed.

@@ -1,6 +1,4 @@
 //! The exchange that informs people, not the scheduler: names, totals, and what jobs are for.
-//!
-//! The server briefs only workers that have asked for it, which pages of earlier releases never do.
 
 use serde::{Deserialize, Serialize};
 

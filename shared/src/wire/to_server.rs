@@ -53,8 +53,6 @@ pub enum ToServer {
     Update(ShardUpdate),
     /// Sent after the welcome, after a change, and every few seconds while jobs run.
     Brief(Box<BriefingRequest>),
-    /// Subscribes this connection to `Pause`, which pages of earlier releases cannot decode.
-    WatchPause,
 }
 
 /// The value of [`ShardUpdate::progress`] for a shard that is done.
@@ -204,7 +202,7 @@ const ROW_BYTES: u64 = 64;
 /// Overhead per line of text, in bytes.
 const LINE_BYTES: usize = size_of::<String>();
 
-/// The start of the error of a device that has given up loading a job. Pages of earlier releases send it too.
+/// The start of the error of a device that has given up loading a job.
 const LOAD_TIMEOUT: &str = "Loading the program and its packages took more than";
 
 /// The result of one run.

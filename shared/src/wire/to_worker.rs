@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use super::AttemptRange;
 use super::briefing::Briefing;
 use crate::caption::KeyName;
-use crate::ids::{Nonce, WorkerId, WorkerSessionId};
+use crate::ids::{Nonce, ScriptId, WorkerId, WorkerSessionId};
 use crate::merkle;
 
 /// A message from the server.
@@ -19,7 +19,7 @@ pub enum ToWorker {
     Assign(Box<Assign>),
     /// The worker may forget these results.
     Disposed(Vec<Disposed>),
-    /// Stop and forget these attempts, without reporting them. See also [`AttemptRange::end_of`].
+    /// Stop and forget these attempts, without reporting them.
     Revoke(Vec<AttemptRange>),
     /// The last frame, with the reason for closing.
     Bye {
@@ -31,11 +31,12 @@ pub enum ToWorker {
     Renewed(Renewed),
     /// Precedes the welcome during key rotation: the old key's endorsement of the key that signs here.
     Key(String),
-    /// The response to `Brief`. It is not signed, and only displayed.
+    /// The response to `Brief`, also sent when an admin renames the device. It is not signed, and only displayed.
     Briefing(Box<Briefing>),
-    /// The response to `WatchPause`, sent again after each change. It is only displayed: the server itself withholds work
-    /// from a paused device.
+    /// A change of [`Welcome::pause`].
     Pause(Option<AdminPause>),
+    /// A script submits no more jobs, so its idle executors can go.
+    ScriptEnded(ScriptId),
 }
 
 /// An admin's pause of a device, which stays a member but gets no work. It is independent of the volunteer's own pause.
@@ -72,6 +73,8 @@ pub struct Welcome {
     /// attempts continue.
     pub unknown: Vec<Nonce>,
     pub limits: WorkerLimits,
+    /// It is only displayed: the server itself withholds work from a paused device.
+    pub pause: Option<AdminPause>,
 }
 
 impl std::fmt::Debug for Welcome {
@@ -82,6 +85,7 @@ impl std::fmt::Debug for Welcome {
             .field("token", &"[redacted]")
             .field("unknown", &self.unknown)
             .field("limits", &self.limits)
+            .field("pause", &self.pause)
             .finish()
     }
 }

@@ -183,6 +183,7 @@ impl Server {
             token,
             unknown,
             limits,
+            pause: None,
         };
         let mut outputs = self.send(session, ToWorker::Welcome(Box::new(welcome)));
         outputs.extend(self.tell_time(now, session));
@@ -238,10 +239,7 @@ impl Server {
         }
         let event = match message {
             ToServer::Hello(_) => unreachable!("handled above"),
-            ToServer::Status(_)
-            | ToServer::Update(_)
-            | ToServer::Brief(_)
-            | ToServer::WatchPause => {
+            ToServer::Status(_) | ToServer::Update(_) | ToServer::Brief(_) => {
                 unreachable!("these workers have no executors")
             }
             ToServer::Sync { challenge } => {

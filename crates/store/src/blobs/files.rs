@@ -41,9 +41,10 @@ impl BlobStore {
     pub async fn add_result_file(
         self: Arc<Self>,
         file: FileDraft,
-        result: (JobId, Option<ShardIndex>),
+        (job, shard): (JobId, ShardIndex),
         owner: String,
     ) -> Result<FileStored, BlobError> {
+        let result = (job, Some(shard));
         let FileStored { hash, bytes } = file.stored();
         let _no_deletions = self.changes.read().await;
         self.publish_file(file).await?;

@@ -50,7 +50,7 @@ pub(crate) fn copy(db: &mut dyn Sql, job: JobId, results: &ReusedResults) -> Sql
     if execute_each(db, sql, job, &numbers, used)? != results.count() {
         return Err(corrupt("a finished job lacks results").into());
     }
-    // Tabs of earlier releases name no shard for their files, which is stored as -1.
+    // Earlier releases stored files without their shard, as shard -1.
     numbers.extend(results.jobs().into_iter().map(|it| (it, [-1, -1, 0, 0])));
     let sql = "INSERT INTO result_files (job, shard, file) SELECT $1, shard + $5, file \
                FROM result_files WHERE job = $2 AND shard BETWEEN $3 AND $4 ON CONFLICT DO NOTHING";

@@ -89,6 +89,7 @@ impl Worker {
             | ToWorker::Key(_)
             | ToWorker::Briefing(_)
             | ToWorker::Pause(_)
+            | ToWorker::ScriptEnded(_)
             | ToWorker::Renewed(_)) => bail!("{other:?} instead of a welcome"),
         }
         let (commands, received) = mpsc::channel(4);

@@ -209,6 +209,7 @@ impl Tab<'_> {
             worker: self.hello.worker.clone(),
             token: "a session token".into(),
             unknown: Vec::new(),
+            pause: None,
             limits: WorkerLimits {
                 max_result_bytes: 65_536,
                 max_frame_bytes: u32::try_from(MAX_FRAME)?,
@@ -387,7 +388,6 @@ impl Tab<'_> {
                 | ToServer::Arithmetic(_)
                 | ToServer::Update(_)
                 | ToServer::Brief(_)
-                | ToServer::WatchPause
                 | ToServer::Status(_) => {}
                 message @ (ToServer::Hello(_)
                 | ToServer::Tickets(_)

@@ -141,6 +141,7 @@ fn welcome() -> Vec<ToWorker> {
         worker: "worker-golden".parse().expect("an id"),
         token: "token".into(),
         unknown: Vec::new(),
+        pause: None,
         limits: WorkerLimits {
             max_result_bytes: 1 << 20,
             max_frame_bytes: 1 << 20,

@@ -45,9 +45,8 @@ impl Dispatcher {
             .into_iter()
             .filter(|it| self.scheduler.was_given(session, *it));
         let jobs = given.filter_map(|it| self.job_note(it)).collect();
-        if let Some(outbox) = self.effects.sessions().outbox(session) {
-            outbox.send(&ToWorker::Briefing(Box::new(Briefing { device, jobs })));
-        }
+        let briefing = ToWorker::Briefing(Box::new(Briefing { device, jobs }));
+        self.effects.sessions().send(session, &briefing);
     }
 
     fn job_note(&self, job: JobId) -> Option<JobNote> {

@@ -63,10 +63,6 @@ impl EffectRunner {
         self.sessions.apply_pauses(&self.parts.admin_actions)
     }
 
-    pub(in crate::dispatch) fn watch_pause(&mut self, session: WorkerSessionId) {
-        self.sessions.watch_pause(session);
-    }
-
     pub(in crate::dispatch) fn note_credit(
         &mut self,
         session: WorkerSessionId,

@@ -259,6 +259,7 @@ impl Worker {
                 | ToWorker::Key(_)
                 | ToWorker::Briefing(_)
                 | ToWorker::Pause(_)
+                | ToWorker::ScriptEnded(_)
                 | ToWorker::Renewed(_)
                 | ToWorker::Bye { .. } => None,
             })
@@ -284,6 +285,7 @@ impl Worker {
             | ToWorker::Key(_)
             | ToWorker::Briefing(_)
             | ToWorker::Pause(_)
+            | ToWorker::ScriptEnded(_)
             | ToWorker::Time(_)
             | ToWorker::Assign(_)
             | ToWorker::Disposed(_)
@@ -309,6 +311,7 @@ impl Worker {
             | ToWorker::Key(_)
             | ToWorker::Briefing(_)
             | ToWorker::Pause(_)
+            | ToWorker::ScriptEnded(_)
             | ToWorker::Renewed(_)
             | ToWorker::Bye { .. } => None,
         })

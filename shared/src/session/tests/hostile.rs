@@ -17,6 +17,7 @@ impl Tab {
             worker: "worker-1".parse().unwrap(),
             token: "token".into(),
             unknown: Vec::new(),
+            pause: None,
             limits,
         })));
     }

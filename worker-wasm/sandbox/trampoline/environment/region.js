@@ -9,7 +9,7 @@ import { NativeDateTimeFormat } from './zone-rules.js';
 /**
  * The settings that a file list names (`shared/src/spec/program.rs`). They are the same for all jobs of an executor,
  * because they are part of their environment. Without a zone, the device's applies. The locale `und` is undetermined:
- * released JavaScript clients send it if `LANG` is empty.
+ * stored jobs may have it.
  * @param {string} fileList
  * @returns {{ timeZone: string | undefined, locale: string }}
  */

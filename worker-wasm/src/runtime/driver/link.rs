@@ -138,7 +138,6 @@ impl Runtime {
                 self.joined();
                 self.briefings.reconnected();
                 self.request_briefing(now);
-                self.input(now, Input::WatchPause);
             }
             Notice::Renewed => self.joined(),
             Notice::Briefing(briefing) => self.briefed(now, *briefing),

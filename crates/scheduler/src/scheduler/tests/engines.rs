@@ -138,7 +138,7 @@ fn a_difference_shows_no_binary_data() {
 }
 
 #[test]
-fn workers_of_earlier_releases_get_no_strike_for_another_browser() {
+fn workers_that_claim_one_class_get_no_strike_for_another_browser() {
     let mut fleet = Fleet::of(&[1, 1, 2], 60, CheckRule::Quorum(2));
     for name in 0..3 {
         let (session, class) = (session(name), 7);

@@ -39,7 +39,11 @@ async fn draft(blobs: &Arc<BlobStore>) -> FileDraft {
 /// Stores the file as a result of job `number`. Only job 1 exists, so with any other nothing refers to the file.
 async fn add_result(blobs: &Arc<BlobStore>, number: u8) -> bool {
     let file = draft(blobs).await;
-    let added = Arc::clone(blobs).add_result_file(file, (job_id(number), None), String::new());
+    let added = Arc::clone(blobs).add_result_file(
+        file,
+        (job_id(number), shared::ids::ShardIndex(0)),
+        String::new(),
+    );
     added.await.is_ok()
 }
 
