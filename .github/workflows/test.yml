@@ -35,8 +35,6 @@ jobs:
     steps:
       - uses: actions/checkout@v6
         with:
-          # The compatibility tests build an earlier commit.
-          fetch-depth: 0
           persist-credentials: false
       - uses: actions/setup-node@v6
         with:

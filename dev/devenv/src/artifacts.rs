@@ -189,24 +189,6 @@ pub fn python_wheels() -> Result<PathBuf> {
     Ok(directory)
 }
 
-/// The commit whose clients and command line must keep working with today's server.
-pub const OLD_COMMIT: &str = "4a710362fdcd1d6e7ffce3415e85e5b370e7039f";
-
-/// The directory in `target` with the files of [`OLD_COMMIT`], its Python client in `venv`, and its CLI as `cluster`.
-pub fn old_clients_directory(target: &Path) -> PathBuf {
-    target.join(format!("clients-{OLD_COMMIT:.7}"))
-}
-
-/// Returns the directory with the old clients, or an error if they are not installed.
-pub fn old_clients() -> Result<PathBuf> {
-    let directory = old_clients_directory(&target_dir()?);
-    existing(
-        directory.join("venv/bin/pytest"),
-        "cargo xtask test --tier extended",
-    )?;
-    Ok(directory)
-}
-
 /// The Python environment with Dask, which a benchmark compares with.
 pub fn dask_directory(target: &Path) -> PathBuf {
     target.join("dask")

@@ -23,7 +23,6 @@ mod lint;
 mod math;
 mod newer_caddy;
 mod newest_tools;
-mod old_clients;
 mod oldest_browsers;
 mod package;
 mod python_wheels;

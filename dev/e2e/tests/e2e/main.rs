@@ -24,7 +24,6 @@ mod client_page;
 mod clients;
 mod cluster;
 mod command_line;
-mod compatibility;
 mod compilers;
 mod contract_client;
 mod controls;

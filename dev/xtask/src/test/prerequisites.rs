@@ -6,7 +6,7 @@ use devenv::BrowserKind;
 use devenv::artifacts::{PYTHON_VERSIONS, RECOMMENDED_PYTHON, trunk_directory};
 
 use crate::{
-    axe, clients, cross, debian_browsers, deploy_matrix, interpreters, newest_tools, old_clients,
+    axe, clients, cross, debian_browsers, deploy_matrix, interpreters, newest_tools,
     oldest_browsers, package, python_wheels, tools, wasm, windows_python,
 };
 
@@ -53,8 +53,6 @@ pub(super) enum Need {
     /// A second build of the pages, by the newest Rust and Node.js.
     NewestPages,
     WasmCheck,
-    OldClients,
-    OldCli,
     /// Wine, and a Python for Windows.
     WindowsPython,
     /// Wine, and the programs for Windows.
@@ -68,8 +66,6 @@ impl Need {
     pub(super) fn unavailable(self) -> Option<&'static str> {
         if self == Self::Root && !devenv::is_root() {
             Some("need root, to mount disks or create machines")
-        } else if self == Self::OldClients && !old_clients::are_available() {
-            Some("need the history: git fetch --unshallow")
         } else if self == Self::WindowsPython && !windows_python::is_available() {
             Some("need Wine and micromamba, on Linux for x86-64")
         } else if self == Self::NewestPages && !newest_tools::is_available() {
@@ -135,8 +131,6 @@ impl Need {
             Self::Pages => wasm::build(pages),
             Self::NewestPages => newest_tools::build_pages(),
             Self::WasmCheck => wasm::build_check(),
-            Self::OldClients => old_clients::ensure(),
-            Self::OldCli => old_clients::ensure_cli(),
             Self::WindowsPython => windows_python::ensure(),
             Self::Wine => cross::build_windows(),
             Self::Arm => cross::build_arm(),

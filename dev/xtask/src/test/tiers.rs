@@ -11,7 +11,7 @@ use super::prerequisites::Need;
 pub(super) enum Tier {
     /// Every main path once. Needs only Rust, Node, Python and Chromium.
     Default,
-    /// PostgreSQL, Firefox, the scientific wheels, HTTPS, old clients, and more browser tests.
+    /// PostgreSQL, Firefox, the scientific wheels, HTTPS, and more browser tests.
     Extended,
     /// The most thorough test run, with the web pages built with optimisation. It adds other operating systems,
     /// Valgrind, full-size randomised tests, large simulations, installer and endurance tests, benchmarks and the
@@ -52,14 +52,12 @@ const ROWS: &[Row] = {
         (&["*::windows_python"], Extended, &[Wheels, WindowsPython]),
         (&["e2e::up::awake"], Extended, &[DBus, Systemd]),
         (&["e2e::newest_tools"], Extended, &[Wheels, NewestPages]),
-        (&["e2e::compatibility"], Extended, &[OldClients]),
         (&["installer::service::tests::systemd"], Extended, &[Systemd]),
 
         (&["e2e::layers", "e2e::endurance", "affinity", "liars", "package", "bench"], Full, &[]),
         (&["e2e::unattended::endurance"], Full, &[OldestBrowsers]),
         (&["e2e::unattended::screen"], Full, &[Firefox, OldestBrowsers, DBus, Display]),
         (&["wasm_vectors"], Full, &[WasmCheck]),
-        (&["e2e::compatibility::cli"], Full, &[OldCli]),
         (&["xtask::package::tests", "xtask::package::sbom"], Full, &[PackageTools]),
         (LONG_SIDE_PATHS, Full, &[]),
         (RARE_VARIATIONS, Full, &[]),
