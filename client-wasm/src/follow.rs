@@ -122,7 +122,7 @@ impl Follower {
         let opening = api::job_stream(caller, self.id);
         let bytes = match self.within(FIRST_SILENCE, opening).await {
             Ok(bytes) => bytes,
-            // An older server has no stream, and a busy one is at its stream limit. Polling works with both.
+            // A busy server is at its stream limit, but can be polled.
             Err(CallError::Rejected { .. } | CallError::InvalidResponse) => {
                 self.has_stream = false;
                 return Ok(());

@@ -240,7 +240,7 @@ mod tests {
         };
         assert_eq!(waits(json!({})), "Waiting");
         assert_eq!(
-            waits(json!({"waiting": "no worker"})),
+            waits(json!({"waiting": "no worker", "condition": {"waitsFor": "device"}})),
             "Waiting for a device"
         );
         let seen = [(0, single("queued")), (850, single("done"))];

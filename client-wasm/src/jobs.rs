@@ -162,7 +162,7 @@ fn job_row(job: &JobState, now: UnixMillis) -> Row {
         job.status.is_final(),
         job.control_state == ControlState::Paused,
     );
-    let (condition, state) = (job.condition(), job.word());
+    let (condition, state) = (job.condition, job.word());
     let counts = shards.map(|it| {
         let all = counted(it.total, job.unit());
         format!(

@@ -37,7 +37,7 @@ pub fn status(job: &FollowedJob) -> String {
     let Some(state) = &job.state else {
         return "Submitted.".to_owned();
     };
-    let condition = state.condition();
+    let condition = state.condition;
     let unit = state.unit();
     match state.status {
         JobStatus::Queued | JobStatus::Running => {

@@ -33,6 +33,7 @@ pub(crate) mod response_budget;
 pub(crate) mod result_files;
 mod resumable;
 mod retention;
+mod revision;
 mod route;
 pub(crate) mod router;
 mod routes;

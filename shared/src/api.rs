@@ -31,6 +31,7 @@ mod reduced;
 mod refusals;
 mod results;
 mod results_summary;
+mod revision;
 mod run;
 #[cfg(feature = "schema")]
 mod schema;
@@ -96,6 +97,9 @@ pub use results::{
     ItemError, ItemsResult, RESULT_FORMATS, ResultLine, ResultsEnd, without_sandbox_frames,
 };
 pub use results_summary::ResultsSummary;
+pub use revision::{
+    API_REVISION, API_REVISION_HEADER, FIRST_API_REVISION, check_revisions, check_server_revision,
+};
 pub use run::{KnownRow, PackageList, PackageView, RedundancyName, Requires, Reuse, RunRequest};
 pub use selected::Selected;
 pub use service::{

@@ -31,7 +31,7 @@ pub(crate) fn JobPanel() -> impl IntoView {
     });
     let submitter = store.select(|state| {
         let job = state.job.as_ref()?.state.as_ref()?;
-        status_text::submitter(state, job.key.as_deref(), job.condition())
+        status_text::submitter(state, job.key.as_deref(), job.condition)
     });
     let status = store.select(|state| Some(status_name(state.job.as_ref()).to_owned()));
     view! {

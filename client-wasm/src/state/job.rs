@@ -248,7 +248,7 @@ impl FollowedJob {
     pub fn condition(&self) -> JobCondition {
         self.state
             .as_ref()
-            .map(JobState::condition)
+            .map(|it| it.condition)
             .unwrap_or_default()
     }
 
@@ -453,7 +453,7 @@ pub fn state_of(fields: &Members) -> Option<JobState> {
 
 /// Whether the time must not count towards the job's rate. Taking turns with other jobs does count.
 fn is_paused_or_waiting(state: &JobState) -> bool {
-    let reason = state.condition().held_up_by();
+    let reason = state.condition.held_up_by();
     reason.is_some_and(|it| it != WaitReason::Slot)
 }
 
@@ -544,8 +544,14 @@ mod tests {
     #[test]
     fn time_spent_waiting_is_not_counted_as_slowness() {
         let job = followed([
-            (0, snapshot(json!({"waiting": "no worker"}))),
-            (600_000, changed(json!({"waiting": null}))),
+            (
+                0,
+                snapshot(json!({"waiting": "no worker", "condition": {"waitsFor": "device"}})),
+            ),
+            (
+                600_000,
+                changed(json!({"waiting": null, "condition": {"working": true}})),
+            ),
             (602_000, changed(json!({"task": task(4)}))),
         ]);
         assert_eq!(job.state.as_ref().unwrap().waiting, None);
@@ -638,7 +644,9 @@ mod tests {
         let job = followed([
             (
                 0,
-                snapshot(json!({"partial": partial(3), "waiting": "no worker"})),
+                snapshot(
+                    json!({"partial": partial(3), "waiting": "no worker", "condition": {"waitsFor": "device"}}),
+                ),
             ),
             (1, JobEvent::Linked(Link::Broken)),
             (2, snapshot(json!({"task": task(5)}))),

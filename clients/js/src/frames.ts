@@ -8,10 +8,6 @@ import { type Row, parseLine } from './results.js';
 export interface Frame extends Row {
   readonly jobId: string;
   readonly accepted?: boolean;
-  /** With `accepted`: whether the server frees results that are acknowledged. */
-  readonly acknowledge?: boolean;
-  /** With `accepted`: whether the server takes the reports of scripts. */
-  readonly reports?: boolean;
   readonly progress?: Blocked & { readonly started?: number };
   readonly note?: string | null;
   readonly end?: Ending;

@@ -32,12 +32,13 @@ export function withRequiredGroup({ group, ...fields }: JobOptions): JobOptions 
   return group === undefined ? fields : { ...fields, requires: { ...fields.requires, group } };
 }
 
-/** Throws unless the server supports these restrictions and has the groups. Call this before any upload. */
+/** Throws unless the server has the groups. Call this before any upload. */
 export async function confirmGroups(http: Http, options: AccessOptions, signal?: AbortSignal): Promise<void> {
   const names = [options.group, options.verifyOn].filter((it) => it !== undefined);
-  if (names.length === 0 && options.private !== true) return;
+  if (names.length === 0) return;
   if (confirmed.has(http) && names.every((it) => confirmed.get(http)?.has(it))) return;
-  const known = await groupsOf(http, signal);
+  const { groups } = (await http.request({ method: 'GET', path: '/api/groups', signal })) as { groups: { name: string }[] };
+  const known = groups.map((it) => it.name);
   confirmed.set(http, new Set(known));
   const unknown = names.find((it) => !known.includes(it));
   if (unknown === undefined) return;
@@ -45,14 +46,4 @@ export async function confirmGroups(http: Http, options: AccessOptions, signal?:
     `There is no group '${unknown}', or all its invites are revoked. This server has: ${known.slice(0, 10).join(', ') || 'none'}. ` +
       `An admin creates one with \`cluster invite --group ${unknown}\`.`,
   );
-}
-
-async function groupsOf(http: Http, signal?: AbortSignal): Promise<string[]> {
-  try {
-    const { groups } = (await http.request({ method: 'GET', path: '/api/groups', signal })) as { groups: { name: string }[] };
-    return groups.map((it) => it.name);
-  } catch (error) {
-    if (!(error instanceof ClusterError) || error.status !== 404) throw error;
-    throw new ClusterError('The server has no device groups or private jobs, so nothing was sent. Upgrade the server.', { cause: error });
-  }
 }

@@ -11,6 +11,8 @@ import { checkEncryption } from './plain-http.js';
 import { SecretSearch } from './secrets.js';
 import { Backoff, Semaphore, LinkedAbort, sleep, throwIfAborted } from './waiting.js';
 
+/** The client submits work only to a server with the same `apiRevision`. */
+export const API_REVISION = 2;
 /** How long to retry a server that has never responded, whose address is probably wrong. */
 const FIRST_CONTACT_MS = 5_000;
 const RESPONSE_LIMIT_MS = 60_000;
@@ -38,6 +40,12 @@ export interface Request {
   readonly isQuiet?: boolean;
   /** Gets the status of a streamed response, before its body. */
   readonly onStatus?: (status: number) => void;
+}
+
+/** The fields of `/api/public-config` that the client reads. */
+export interface ServerConfig {
+  readonly maxFileBytes: number;
+  readonly maxStorageBytes: number;
 }
 
 /** The JSON body of an error response. */
@@ -71,6 +79,7 @@ export class Http {
   /** The authentication headers. */
   readonly #authHeaders: Readonly<Record<string, string>>;
   #hasResponded = false;
+  #config: ServerConfig | undefined;
   #maySendKey: boolean;
   /** Returns the environment variables that point the `cluster` command to the same server. */
   readonly variables: () => Record<string, string>;
@@ -97,6 +106,19 @@ export class Http {
     if (!/^[\x20-\x7e]+$/.test(key)) {
       throw new TypeError('The key contains invalid characters: copy it from CLIENT_API_KEY again');
     }
+  }
+
+  /** Returns the server's configuration, which it asks for until it has one. Throws for another API revision. */
+  async config(signal?: AbortSignal): Promise<ServerConfig> {
+    if (this.#config !== undefined) return this.#config;
+    const config = (await this.request({ path: '/api/public-config', signal })) as ServerConfig & { apiRevision?: number };
+    const revision = config.apiRevision ?? 1;
+    if (revision !== API_REVISION) {
+      const problem = `The server has API revision ${String(revision)}, and this client has revision ${String(API_REVISION)}`;
+      const older = revision < API_REVISION ? 'server' : 'client';
+      throw new ClusterError(`${problem}. Upgrade the ${older}, so that both are of the same release.`, { status: 400 });
+    }
+    return (this.#config = config);
   }
 
   /** Sends a request, with retries, and returns the parsed JSON of the response. */
@@ -200,7 +222,7 @@ export class Http {
           if (!(error instanceof RefusedError) || error.status !== 507 || error.retryAfterMs === undefined) throw error;
           const pause = backoff.next(error.retryAfterMs);
           if (pause === null) throw error;
-          this.notices.set(backoff, { waiting: `space on the server. ${error.message}` });
+          this.notices.setOwn(backoff, `space on the server. ${error.message}`);
           await sleep(pause, signal);
         }
       }
@@ -211,6 +233,8 @@ export class Http {
 
   /** Runs `attempt`, and retries transient errors with backoff. */
   async #retry<T>(request: Request, attempt: () => Promise<T>): Promise<T> {
+    // A server of another revision might ignore a field, even a job's group.
+    if (this.#config === undefined && (request.method === 'POST' || request.method === 'PUT')) await this.config(request.signal);
     const backoff = new Backoff(this.#hasResponded ? this.retryMs : FIRST_CONTACT_MS);
     try {
       for (;;) {
@@ -222,7 +246,7 @@ export class Http {
           const pause = isTransient(error) ? backoff.next(error instanceof RefusedError ? error.retryAfterMs : undefined) : null;
           if (pause === null) throw error instanceof ClusterError ? error : this.#unreachable(error);
           const problem = error instanceof ClusterError ? `is unavailable: ${error.message}` : 'cannot be reached';
-          if (request.isQuiet !== true) this.notices.set(backoff, { waiting: `${this.#base}, which ${problem}` });
+          if (request.isQuiet !== true) this.notices.setOwn(backoff, `${this.#base}, which ${problem}`);
           await sleep(pause, request.signal);
         }
       }
@@ -238,7 +262,7 @@ export class Http {
     this.#maySendKey = true;
     const response = await fetch(this.#base + path, {
       method,
-      headers: { ...headers, ...this.#authHeaders },
+      headers: { ...headers, ...this.#authHeaders, 'api-revision': String(API_REVISION) },
       body,
       signal,
     });

@@ -120,8 +120,8 @@ export interface JobStatus {
   readonly error: string | null;
   /** If a shard's failure ended the job, the same reason for people: it begins with the program's own error. */
   readonly errorMessage?: string;
-  /** What the job is doing, or how it ended. Servers of earlier releases omit it. */
-  readonly condition?: JobCondition;
+  /** What the job is doing, or how it ended. */
+  readonly condition: JobCondition;
   /** The reason why the job is waiting, in words for people. */
   readonly waiting?: string;
   /** The finished part of the job, from 0 to 1. Only while a running shard reports progress. */

@@ -15,12 +15,11 @@ const LIMITS = {
   dataset: ['maxStorageBytes', "the server's whole storage quota", "split it, or raise the server's STORAGE_MAX_BYTES"],
 } as const;
 
-/** Throws if the server does not take this many bytes. Earlier releases report only some of their limits. */
+/** Throws if the server does not take this many bytes. */
 export async function checkSize(http: Http, kind: keyof typeof LIMITS, name: string, bytes: number, signal?: AbortSignal): Promise<void> {
   if (bytes <= QUICKLY_SENT_BYTES) return;
   const [field, limit, remedy] = LIMITS[kind];
-  const config = (await http.request({ path: '/api/public-config', signal })) as Partial<Record<typeof field, number>>;
-  const most = config[field] ?? Infinity;
+  const most = (await http.config(signal))[field];
   if (bytes > most) {
     throw new ClusterError(`${name} has ${grouped(bytes)} bytes, and ${limit} is ${grouped(most)}: ${remedy}`, { status: 413 });
   }

@@ -35,13 +35,17 @@ export interface JobCondition {
 export interface Blocked {
   readonly condition?: JobCondition;
   readonly waiting?: string | null;
-  readonly loading?: unknown;
-  readonly controlState?: string;
 }
 
-/** Returns the kind of a wait, and the words that complete "Waiting for". Waiting for a free slot is normal. */
-function waitOf(blocked: Blocked): { kind: string; text: string } | undefined {
-  const { stalled, loadAbandoned, preempted, waitsFor: kind } = blocked.condition ?? conditionFromText(blocked);
+interface Wait {
+  readonly kind: string;
+  /** The words that complete "Waiting for". */
+  readonly text: string;
+}
+
+/** Returns why a job waits. Waiting for a free slot is normal. */
+function waitOf(blocked: Blocked): Wait | undefined {
+  const { stalled, loadAbandoned, preempted, waitsFor: kind } = blocked.condition ?? {};
   if (kind === 'resume') return { kind, text: PAUSED };
   if (kind === 'device') return { kind, text: NO_WORKER };
   if (stalled === true) return { kind: 'stalled', text: STALLED };
@@ -49,17 +53,6 @@ function waitOf(blocked: Blocked): { kind: string; text: string } | undefined {
   if (kind === undefined || kind === 'slot') return undefined;
   const loss = kind === 'other-keys' && preempted !== undefined ? '. Calls that were stopped for them start again' : '';
   return { kind, text: `${blocked.waiting ?? kind}${loss}` };
-}
-
-/**
- * Stands in for the condition where there is only a text: from a server of 03b54c8f or earlier, and for the client's own
- * waits. A text with other numbers is of the same kind.
- */
-function conditionFromText({ waiting, loading, controlState }: Blocked): Partial<JobCondition> {
-  if (controlState === 'paused') return { waitsFor: 'resume' };
-  if (loading) return { waitsFor: 'loading' };
-  if (waiting === 'no worker') return { waitsFor: 'device' };
-  return typeof waiting === 'string' ? { waitsFor: waiting.replace(/\d+/g, '') } : {};
 }
 
 interface Reason {
@@ -75,7 +68,15 @@ export class WaitNotices {
 
   /** Records the reason for which `waiter` is waiting now. */
   set(waiter: unknown, blocked: Blocked): void {
-    const wait = waitOf(blocked);
+    this.#set(waiter, waitOf(blocked));
+  }
+
+  /** Records a wait of the client itself. A text with other numbers is of the same kind. */
+  setOwn(waiter: unknown, text: string): void {
+    this.#set(waiter, { kind: text.replace(/\d+/g, ''), text });
+  }
+
+  #set(waiter: unknown, wait: Wait | undefined): void {
     if (wait?.kind === this.#kinds.get(waiter)) return;
     this.clear(waiter);
     if (wait === undefined) return;

@@ -12,7 +12,7 @@ const MAX_PER_REQUEST = 256;
 /** With this many bytes to free, the request goes out at once: devices may be waiting for the space. */
 export const URGENT_BYTES = 4 << 20;
 
-/** Fields of `POST /api/calls`. Older servers reject `received`, so it is left out when it is empty. */
+/** Fields of `POST /api/calls`. */
 export interface Freed {
   readonly release: readonly string[];
   readonly received?: Readonly<Record<string, number>>;
@@ -46,7 +46,7 @@ export class Releases {
     const received = Array.from(this.#received).slice(0, MAX_PER_REQUEST);
     for (const [job] of received) this.#received.delete(job);
     this.#bytes = 0;
-    return received.length === 0 ? { release } : { release, received: Object.fromEntries(received) };
+    return { release, received: Object.fromEntries(received) };
   }
 
   #keep({ release, received = {} }: Freed): void {

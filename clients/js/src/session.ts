@@ -64,7 +64,7 @@ export interface CallJob {
 interface Followed {
   readonly request: CallRequest;
   readonly handle: CallJob;
-  readonly counter: JobCounter | undefined;
+  readonly counter: JobCounter;
   readonly startedAt: number;
   /** Whether this client has paused the job, in which case its waiting gets no warning. */
   isPaused: boolean;
@@ -138,9 +138,7 @@ export class Session {
     } catch (error) {
       this.#releases.add(freed);
       throwIfAborted(request.signal);
-      if (!(error instanceof ClusterError) || error.status !== 404) throw error;
-      const advice = 'The server has no route /api/calls: upgrade it, or check the base path of its address';
-      throw new ClusterError(advice, { status: 404, cause: error });
+      throw error;
     }
   }
 
@@ -167,11 +165,11 @@ export class Session {
     return framesOf(this.#http.chunks({ method: 'POST', path, ...content, ...options }, connection.signal));
   }
 
-  #add({ jobId: id, acknowledge, reports }: Frame, request: CallRequest, stream: Stream): CallJob {
+  #add({ jobId: id }: Frame, request: CallRequest, stream: Stream): CallJob {
     const receipts = new Receipts();
-    const counter = reports === true ? this.script.add(request.submission.fields, request.items.length) : undefined;
+    const counter = this.script.add(request.submission.fields, request.items.length);
     const free = (seq: number, bytes?: number): void => {
-      if (acknowledge === true && seq > 0) this.#releases.add({ release: [], received: { [id]: seq } }, bytes);
+      if (seq > 0) this.#releases.add({ release: [], received: { [id]: seq } }, bytes);
     };
     const handle: CallJob = {
       id,
@@ -191,9 +189,11 @@ export class Session {
         job.seq = Number.MAX_SAFE_INTEGER;
         if (this.#jobs.has(id)) job.stream.connection.abort();
       },
-      withdraw: (calls) => counter?.withdraw(calls),
+      withdraw: (calls) => {
+        counter.withdraw(calls);
+      },
       close: async (isFinished, listedAs) => {
-        counter?.end(isFinished ? 'done' : 'cancelled');
+        counter.end(isFinished ? 'done' : 'cancelled');
         this.#http.notices.clear(id);
         this.#remove(id, isFinished && job.stream.isConnected ? job.stream : undefined);
         if (!isFinished) await new Job(this.#http, id).abandon();
@@ -259,14 +259,14 @@ export class Session {
     const { jobId: id, seq = 0, end, progress } = frame;
     const job = this.#jobs.get(id);
     if (job === undefined) return;
-    if (end?.status === 'failed') job.counter?.end({ type: 'ClusterError', message: end.error ?? '' });
-    job.counter?.start(progress?.started ?? 0);
+    if (end?.status === 'failed') job.counter.end({ type: 'ClusterError', message: end.error ?? '' });
+    job.counter.start(progress?.started ?? 0);
     notify(this.#http, end?.note);
     if (end !== undefined) this.#end(id, stream, failureOf(id, end));
     if (progress !== undefined) this.#http.notices.set(id, job.isPaused ? {} : progress);
     if (seq <= job.seq) return;
     job.seq = seq;
-    job.counter?.end(frame.error ?? 'done', 1);
+    job.counter.end(frame.error ?? 'done', 1);
     job.handle.receipts.arrive(seq);
     job.request.onRow(frame, job.handle);
   }

@@ -73,11 +73,11 @@ function isLocked(path: string): boolean | undefined {
   }
 }
 
-/** Whether a process of this user has the id. Older versions of `cluster up` wrote none, and count as running. */
+/** Whether a process of this user has the id. */
 function isRunning(pid: unknown): boolean {
   try {
     // Signal 0 only tests whether the process exists.
-    return typeof pid !== 'number' || process.kill(pid, 0);
+    return typeof pid === 'number' && process.kill(pid, 0);
   } catch {
     return false;
   }

@@ -46,8 +46,7 @@ export async function broken(t: TestContext, results: Results, other?: Responder
     state.requests.push(body);
     if (body.job !== undefined) {
       const jobId = String(state.jobs.push(body.job) - 1);
-      const acknowledge = body.job['name'] === 'freed' && one.query.has('acknowledge');
-      response.write(`${JSON.stringify({ jobId, accepted: true, acknowledge, note: body.job['name'] === 'noted' ? `Needs ${jobId} MB` : null })}\n`);
+      response.write(`${JSON.stringify({ jobId, accepted: true, note: body.job['name'] === 'noted' ? `Needs ${jobId} MB` : null })}\n`);
       followed.push([jobId, 0]);
     }
     for (const [id, after] of followed) results({ id, after, items: state.jobs[Number(id)]?.items ?? [] }, response);

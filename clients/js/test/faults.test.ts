@@ -57,10 +57,13 @@ void test('each reason for waiting is shown once, and again when it returns', (t
   const warn = t.mock.method(console, 'warn', () => undefined);
   const notices = new WaitNotices();
   for (const waiting of ['2 devices', '3 devices', 'space', null, 'space', '2 devices']) {
-    for (const job of ['a', 'b']) notices.set(job, { waiting });
+    for (const job of ['a', 'b']) {
+      if (waiting === null) notices.clear(job);
+      else notices.setOwn(job, waiting);
+    }
     t.mock.timers.tick(2_000);
   }
-  notices.set('a', { waiting: 'a moment' });
+  notices.setOwn('a', 'a moment');
   notices.clear('a');
   t.mock.timers.tick(2_000);
   const expected = ['2 devices', 'space', 'space', '2 devices'].map((it) => [`cluster-client: Waiting for ${it}`]);
@@ -90,9 +93,9 @@ void test('waiting calls and jobs log the reason', async (t) => {
   const warnings: string[] = [];
   t.mock.method(console, 'warn', (text: string) => warnings.push(text));
   const { cluster } = await broken(t, ({ id }, response) => {
-    response.write(`${JSON.stringify({ jobId: id, progress: { waiting: 'no worker' } })}\n`);
+    response.write(`${JSON.stringify({ jobId: id, progress: { condition: { waitsFor: 'device' } } })}\n`);
   }, ({ path }, response) => {
-    if (path === '/api/jobs/j') json(response, { status: 'running', controlState: 'paused' });
+    if (path === '/api/jobs/j') json(response, { status: 'running', condition: { waitsFor: 'resume' } });
   });
   const stop = new AbortController();
   const waits = Promise.allSettled([cluster.with({ signal: stop.signal }).submit(same, 1), cluster.job('j').result(stop)]);
@@ -129,7 +132,7 @@ void test('a result is acknowledged only after its files, and those of earlier r
     response.flushHeaders();
   });
   const received = (): number[] => requests.flatMap((it) => Object.values(it.received ?? {}));
-  const calls = [0, 1, 2, 3].map((n) => cluster.with({ name: 'freed' }).submit(same, n));
+  const calls = [0, 1, 2, 3].map((n) => cluster.submit(same, n));
   await until(() => received().length > 0);
   assert.deepEqual(received(), [1]);
   download?.end('b');
@@ -153,7 +156,7 @@ void test('a map that overflows its buffer never asks for a freed result', async
     else response.end(`${rows('0', after)}{"end":{"status":"done"}}\n`);
   });
   const seen: unknown[] = [];
-  for await (const value of cluster.map(same<unknown>, indices, { name: 'freed' })) {
+  for await (const value of cluster.map(same<unknown>, indices)) {
     seen.push((value as unknown[])[0]);
     await until(() => freed() > 0);
   }
@@ -191,7 +194,7 @@ async function mapWithFiles(t: TestContext, count: number) {
     if (path.startsWith('/api/files/')) response.end(MIB);
     if (path.endsWith('/shards')) json(response, shards);
   });
-  const results = cluster.map(same<unknown>, Array<number>(count).fill(0), { name: 'freed' })[Symbol.asyncIterator]();
+  const results = cluster.map(same<unknown>, Array<number>(count).fill(0))[Symbol.asyncIterator]();
   t.after(() => results.return());
   const firstResult = results.next();
   await until(() => stream !== undefined);

@@ -6,14 +6,13 @@ import { json, mock } from './mock.js';
 
 const key = 'key';
 
-void test('nothing is sent to a server without groups, or for an unknown group', async (context) => {
-  for (const [body, status, message] of [
-    [{ error: 'Not found.' }, 404, /Upgrade the server/],
-    [{ groups: [{ name: 'office' }] }, 200, /no group 'lab'.*office/],
-    [{ groups: Array.from({ length: 301 }, () => ({ name: 'room' })) }, 200, /has: (room, ){9}room\./],
+void test('nothing is sent for an unknown group', async (context) => {
+  for (const [body, message] of [
+    [{ groups: [{ name: 'office' }] }, /no group 'lab'.*office/],
+    [{ groups: Array.from({ length: 301 }, () => ({ name: 'room' })) }, /has: (room, ){9}room\./],
   ] as const) {
     const server = await mock(context, (_, response) => {
-      json(response, body, status);
+      json(response, body);
     });
     const cluster = new Cluster(server.address, { key });
     await assert.rejects(cluster.run('return 1', { items: [1], group: 'lab' }), message);

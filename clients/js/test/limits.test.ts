@@ -2,12 +2,10 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
 import { Cluster } from '../src/index.js';
-import { json, mock } from './mock.js';
+import { CONFIG, json, mock } from './mock.js';
 
 void test('what is certain to be refused is not uploaded', async (t) => {
-  const server = await mock(t, (_, response) => {
-    json(response, { maxFileBytes: 17e6, maxStorageBytes: 18e6 });
-  });
+  const server = await mock(t, (_, response) => response.end(), 0, { ...CONFIG, maxFileBytes: 17e6, maxStorageBytes: 18e6 });
   const cluster = new Cluster(server.address, { key: 'key' });
   const large = new Blob([new Uint8Array(19e6)]);
   await assert.rejects(
@@ -24,7 +22,21 @@ void test('what is certain to be refused is not uploaded', async (t) => {
   ] as const) {
     await assert.rejects(cluster.run('return 1', { timeZone }), advice);
   }
-  assert.deepEqual(new Set(server.asked.map(({ path }) => path)), new Set(['/api/public-config']));
+  assert.deepEqual(server.asked, []);
+});
+
+void test('nothing is sent to a server of another API revision', async (t) => {
+  for (const [config, message] of [
+    [{}, /server has API revision 1, and this client has revision \d+\. Upgrade the server/],
+    [{ apiRevision: 1000 }, /server has API revision 1000, .* Upgrade the client/],
+  ] as const) {
+    const server = await mock(t, (_, response) => response.writeHead(404).end('{"error":"No such file."}'), 0, config);
+    const cluster = new Cluster(server.address, { key: 'key' });
+    await assert.rejects(cluster.run('return 1', { items: [1], private: true }), message);
+    await assert.rejects(cluster.submit(() => 1), message);
+    await assert.rejects(cluster.dataset(new Blob(['a\n1\n'])), message);
+    assert.deepEqual(server.asked.filter(({ method }) => method === 'POST' || method === 'PUT'), []);
+  }
 });
 
 void test('a rejected size names its setting', async (t) => {

@@ -5,6 +5,8 @@ import type { AddressInfo } from 'node:net';
 import type { TestContext } from 'node:test';
 import { gunzipSync } from 'node:zlib';
 
+import { API_REVISION } from '../src/http.js';
+
 export interface MockRequest {
   readonly method: string;
   readonly path: string;
@@ -12,6 +14,8 @@ export interface MockRequest {
   readonly headers: IncomingMessage['headers'];
   readonly body: string;
 }
+
+export const CONFIG = { apiRevision: API_REVISION, maxFileBytes: 2 ** 40, maxStorageBytes: 2 ** 40 };
 
 export type Responder = (asked: MockRequest, response: ServerResponse) => void;
 
@@ -23,8 +27,11 @@ export interface Mock {
   stop(): Promise<void>;
 }
 
-/** Serves on `port`, or on a free one, until the end of the test. */
-export async function mock(test: TestContext, answer: Responder, port = 0): Promise<Mock> {
+/**
+ * Serves on `port`, or on a free one, until the end of the test. It responds by itself to requests for the `config`
+ * and to the reports of scripts, and records neither.
+ */
+export async function mock(test: TestContext, answer: Responder, port = 0, config: object = CONFIG): Promise<Mock> {
   const asked: MockRequest[] = [];
   const server = createServer((request, response) => {
     const chunks: Buffer[] = [];
@@ -33,6 +40,14 @@ export async function mock(test: TestContext, answer: Responder, port = 0): Prom
       const bytes = Buffer.concat(chunks);
       const isPacked = request.headers['content-encoding'] === 'gzip';
       const { pathname, searchParams } = new URL(request.url ?? '/', 'http://mock');
+      if (pathname.endsWith('/api/public-config')) {
+        json(response, config);
+        return;
+      }
+      if (pathname === '/api/sessions') {
+        json(response, { id: '0', cancelled: false });
+        return;
+      }
       const one = {
         method: request.method ?? '',
         path: pathname,

@@ -138,13 +138,6 @@ void test('a note from the server is shown once', async (t) => {
   assert.deepEqual(warn.mock.calls.map((call) => call.arguments), [['cluster-client: Needs 0 MB']]);
 });
 
-void test('a 404 for /api/calls suggests a server upgrade', async (t) => {
-  const { cluster } = await broken(t, echo, (_, response) => {
-    json(response, { error: 'Not found.' }, 404);
-  });
-  await assert.rejects(cluster.submit(same, 1), /no route \/api\/calls: upgrade it/);
-});
-
 /**
  * A mock server response that ends the first job as abandoned (cancelled for lack of a client) after sending the
  * results of items 0 and 2. All other jobs complete.

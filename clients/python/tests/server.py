@@ -12,6 +12,8 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 from device import Device
 
+from cluster_client._support._version import API_REVISION
+
 KEY = "a key of the tests"
 
 
@@ -36,7 +38,7 @@ class State:
         self.directory = directory
         self.files = {}
         self.packages = []
-        # None simulates a released server, which has no route for groups.
+        self.revision = {"apiRevision": API_REVISION}
         self.groups = ["local"]
         self.workers = [{"maxSlots": 1}]
         self.datasets = []
@@ -62,8 +64,6 @@ class State:
         #: Larger uploads get 413, unread: in response to `Expect` if that is supported, else by closing the connection.
         self.max_upload = None
         self.supports_expect = True
-        # Whether the server accepts `received`. Released servers do not.
-        self.acknowledges = True
         self.responses = {}
         self.requests = []
         self.connections = self.streams = 0
@@ -181,7 +181,8 @@ class Handler(BaseHTTPRequestHandler):
 
     def _respond(self, body):
         state = self.state
-        state.requests.append(f"{self.command} {self.path.removesuffix('?acknowledge=1')}")
+        if self.path != "/api/sessions":  # Reports come at any time, and are listed in `reports`.
+            state.requests.append(f"{self.command} {self.path.removesuffix('?acknowledge=1')}")
         if not self.headers["user-agent"]:  # As firewalls do.
             return self._json(403, b"")
         if (self.headers["authorization"], self.headers["x-client-token"]) not in state.accepted:
@@ -217,10 +218,11 @@ class Handler(BaseHTTPRequestHandler):
         state, path = self.state, self.path.partition("?")[0]
         if path == "/api/public-config":
             limits = {"maxCodeBytes": 32768, "maxArgsBytes": 32768}
-            return 200, {"customJobLimits": limits, "maxFileBytes": 256 << 20, "maxStorageBytes": 10 << 30}
+            stored = {"maxFileBytes": 256 << 20, "maxStorageBytes": 10 << 30}
+            return 200, {"customJobLimits": limits, **stored, **state.revision}
         if path == "/api/packages":
             return 200, {"packages": state.packages}
-        if path == "/api/groups" and state.groups is not None:
+        if path == "/api/groups":
             return 200, {"groups": [{"name": it} for it in state.groups]}
         if path == "/api/workers":
             return 200, {"workers": state.workers}
@@ -260,8 +262,6 @@ class Handler(BaseHTTPRequestHandler):
         assert len(body) <= 8 << 20 and len(request.get("follow", ())) <= 256
         for job in request.get("release", ()):
             state.jobs[int(job)].is_cancelled = state.jobs[int(job)].is_released = True
-        if "received" in request and not state.acknowledges:
-            return 400, {"error": "unknown field `received`"}
         for job, seq in request.get("received", {}).items():
             state.jobs[int(job)].received = seq
         if "job" not in request:
@@ -295,7 +295,7 @@ class Handler(BaseHTTPRequestHandler):
     def _lines(self, accepted, followed):
         state, sent = self.state, {}
         if accepted is not None:
-            yield {"jobId": accepted, "accepted": True, **({"acknowledge": True} if state.acknowledges else {})}
+            yield {"jobId": accepted, "accepted": True}
             followed[accepted] = 0
 
         def updates():

@@ -95,13 +95,6 @@ def test_failed_acknowledgement_is_repeated(state, monkeypatch):
     assert (list(results), state.faults) == ([1], [])
 
 
-def test_older_server_keeps_only_jobs_with_small_results(state):
-    state.acknowledges = False
-    with ClusterExecutor() as pool:
-        assert [*pool.map(square, [3]), *map(len, pool.map(bytes, [2 << 20]))] == [9, 2 << 20]
-    assert [job.is_released for job in state.jobs] == [False, True]
-
-
 def test_calls_queued_during_a_request_form_one_job(state):
     with ClusterExecutor() as pool:
         pool.submit(square, 0).result()
@@ -292,10 +285,15 @@ def test_a_job_that_someone_else_cancels_fails_its_calls(state):
             future.result()
 
 
-def test_missing_calls_route_suggests_a_server_upgrade(state):
-    state.faults = [("POST /api/calls", (404, {}))]
-    with pytest.raises(Refused, match="upgrade the server"):
-        ClusterExecutor().submit(square, 1).result()
+@pytest.mark.parametrize("client", [ClusterExecutor, Cluster])
+@pytest.mark.parametrize(("config", "revision", "older"), [({}, 1, "server"), ({"apiRevision": 1000}, 1000, "client")])
+def test_nothing_is_sent_to_a_server_of_another_api_revision(state, client, config, revision, older):
+    state.revision = config
+    message = rf"server has API revision {revision}, and this client has revision \d+\. Upgrade the {older}"
+    with client() as pool, pytest.raises(Refused, match=message):
+        pool.submit(square, 1).result()
+    assert {it.split()[0] for it in state.requests} == {"GET"}
+    assert not state.reports
 
 
 @pytest.mark.parametrize(

@@ -33,13 +33,9 @@ def fit(depth):
 
 @pytest.mark.parametrize("client", [ClusterExecutor, Cluster, Pool])
 @pytest.mark.parametrize("options", [{"group": "lab"}, {"verify_on": "lab"}, {"requires": {"group": "lab"}}])
-def test_nothing_is_sent_for_an_unknown_group_or_to_a_released_server(state, client, options):
+def test_nothing_is_sent_for_an_unknown_group(state, client, options):
     with pytest.raises(ClusterError, match=r"no group 'lab'.*has: local"):
         client(**options)
-    state.groups = None
-    for restriction in (options, {"private": True}):
-        with pytest.raises(ClusterError, match="Upgrade the server"):
-            client(**restriction)
     assert set(state.requests) == {"GET /api/groups"}
 
 

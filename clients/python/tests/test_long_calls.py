@@ -114,7 +114,7 @@ def test_no_log_is_read_where_output_is_not_shown(state, kind, fields, caplog, m
     with kind(**fields) as pool:
         until(pool.submit(abs, 1).running)
         # The note shows that the job was watched.
-        state.set(progress={"waiting": "no worker"})
+        state.set(progress={"condition": {"waitsFor": "device"}})
         until(lambda: caplog.messages)
         state.set(is_finishing=True)
     assert caplog.messages == [f"abs() is waiting for a device to connect ({state.url})"]

@@ -33,8 +33,8 @@ def test_new_and_recurring_wait_reasons_are_logged(state, idle_pool, caplog):
     expected = []
     for progress, status, reason in [
         ({"loading": 1}, {}, "loading on 1 device"),
-        ({"waiting": "no worker"}, {}, "waiting for a device to connect"),
-        ({}, {"controlState": "paused"}, "paused, until someone resumes its job"),
+        ({"condition": {"waitsFor": "device"}}, {}, "waiting for a device to connect"),
+        ({}, {"condition": {"waitsFor": "resume"}}, "paused, until someone resumes its job"),
         ({"waiting": "reworded", "condition": {"waitsFor": "device"}}, {}, "waiting for a device to connect"),
     ]:
         state.set(progress=progress, status=status)
@@ -44,7 +44,7 @@ def test_new_and_recurring_wait_reasons_are_logged(state, idle_pool, caplog):
 
 
 def test_later_call_reports_the_same_reason_again(state, idle_pool, caplog):
-    state.progress = {"waiting": "no worker"}
+    state.progress = {"condition": {"waitsFor": "device"}}
     for count in 1, 2:
         future = idle_pool.submit(abs, 1)
         until(lambda count=count: len(caplog.messages) == count)
@@ -97,7 +97,7 @@ def test_stream_that_always_breaks_off_is_reported_and_ends(state, idle_pool, ca
 
 
 def test_wait_for_a_job_reports_its_reason(state, idle_pool, caplog):
-    state.status = {"waiting": "no worker"}
+    state.status = {"condition": {"waitsFor": "device"}}
     until(lambda future=idle_pool.submit(abs, 1): future.job)  # noqa: B008
     state.jobs[0].logs = [{"seq": 1, "shard": 0, "line": "a"}]
     with contextlib.closing(Cluster().job("0").logs(follow=True)) as lines:

@@ -12,7 +12,7 @@ pub(crate) mod job_options;
 mod job_status;
 pub(crate) mod json_arg;
 pub(crate) mod late_files;
-pub(crate) mod limits;
+mod limits;
 pub(crate) mod live_output;
 mod logged_notes;
 mod node_only;

@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, bail, ensure};
 use sdk::Reply;
 use serde::de::{DeserializeOwned, IgnoredAny};
-use shared::api::{Connection, PublicConfig};
+use shared::api::Connection;
 use shared::secrets::PUBLIC_KEY;
 
 use crate::env_file::EnvFile;
@@ -70,9 +70,11 @@ fn check(site: &Site, env: &EnvFile) -> Result<String> {
 
 fn check_signing_key(site: &Site, env: &EnvFile) -> Result<()> {
     let config = site.get("/api/public-config", &[])?;
-    let config: PublicConfig = json_of(&config, "cannot read the server's public signing key")?;
+    // After a rollback, the server may be of another API revision.
+    let config: serde_json::Value =
+        json_of(&config, "cannot read the server's public signing key")?;
     ensure!(
-        Some(config.job_signing_public_key_spki_b64.as_str()) == env.get(PUBLIC_KEY),
+        config["jobSigningPublicKeySpkiB64"].as_str() == env.get(PUBLIC_KEY),
         "another cluster server answers at {}: its signing key is not the one in .env",
         site.url()
     );

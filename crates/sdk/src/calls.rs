@@ -1,6 +1,7 @@
 //! The API client, with one method per route.
 
 use std::fmt;
+use std::sync::{Arc, OnceLock};
 use std::thread;
 use std::time::Duration;
 
@@ -11,7 +12,7 @@ use shared::api::{
     AuthCheck, ClusterMetrics, Controlled, DeviceNaming, DeviceSelection, DevicesPaused, GroupList,
     InviteCreated, InviteList, InviteRequest, InviteRevoked, JobCreated, JobState, KeyCreated,
     KeyList, KeyRequest, KeyRole, MissingFiles, PackageList, RunJsRequest, RunRequest, SessionList,
-    SessionView, Stopped, WorkerControlled,
+    SessionView, Stopped, UploadLimits, WorkerControlled, check_server_revision,
 };
 use shared::ids::ClientSessionId;
 use shared::job::Operands;
@@ -48,6 +49,8 @@ pub struct Client {
     /// The name and value of the header that carries the key.
     key: (&'static str, String),
     on_rate_limit: fn(&Host, Duration),
+    /// Set once the server has shown the right API revision.
+    limits: Arc<OnceLock<UploadLimits>>,
 }
 
 /// Whether streamed responses reach this client without buffering.
@@ -145,6 +148,7 @@ impl Client {
             http,
             key,
             on_rate_limit: |_, _| (),
+            limits: Arc::default(),
         }
     }
 
@@ -166,6 +170,28 @@ impl Client {
         value.strip_prefix("Bearer ").unwrap_or(value)
     }
 
+    /// Returns the server's limits, which it asks for once. Fails if the server has another API revision.
+    pub fn limits(&self) -> Result<UploadLimits, CallError> {
+        if let Some(limits) = self.limits.get() {
+            return Ok(*limits);
+        }
+        let config: Value = self.get("/api/public-config")?;
+        // A server of a later revision would reject the request with the same status and text.
+        check_server_revision(&config).map_err(|text| CallError::Rejected {
+            status: StatusCode::BAD_REQUEST,
+            text,
+            retry_after: None,
+        })?;
+        let limits = serde_json::from_value(config)
+            .map_err(|_| self.response_error(StatusCode::OK, &[], None, None))?;
+        Ok(*self.limits.get_or_init(|| limits))
+    }
+
+    /// Comes before each request that changes something.
+    pub(crate) fn check_revision(&self) -> Result<(), CallError> {
+        self.limits().map(drop)
+    }
+
     /// Submits an addition.
     pub fn add(&self, a: i64, b: i64) -> Result<CreatedView, CallError> {
         self.post("/api/jobs", &Operands { a, b })
@@ -178,6 +204,7 @@ impl Client {
 
     /// Submits a program. `key` is a random idempotency key: calls with the same one create one job.
     pub fn run(&self, request: &RunRequest, key: &str) -> Result<Submission, CallError> {
+        self.check_revision()?;
         let body = serde_json::to_vec(request).expect("a request has no unserialisable part");
         let headers = [self.authorization(), ("idempotency-key", key)];
         let response = loop {
@@ -231,14 +258,9 @@ impl Client {
         self.post(&format!("/api/jobs/{job}/{action}"), &json!({}))
     }
 
-    /// Lists the newest scripts; none for an earlier release. Call another route first, which finds the base path.
+    /// Lists the newest scripts.
     pub fn sessions(&self, filters: &[(&str, &str)]) -> Result<SessionList, CallError> {
-        let response = self.ask(
-            Method::GET,
-            &format!("/api/sessions?{}", query(filters)),
-            None,
-        )?;
-        Ok(if_found(self.read(response))?.unwrap_or_default())
+        self.get(&format!("/api/sessions?{}", query(filters)))
     }
 
     pub fn session(&self, id: ClientSessionId) -> Result<Option<SessionView>, CallError> {
@@ -256,6 +278,7 @@ impl Client {
 
     /// Deletes an ended job with its results.
     pub fn delete_job(&self, job: &str) -> Result<(), CallError> {
+        self.check_revision()?;
         let response = self.ask(Method::DELETE, &format!("/api/jobs/{job}"), None)?;
         match response.status {
             StatusCode::NO_CONTENT => Ok(()),
@@ -300,6 +323,7 @@ impl Client {
     /// Revokes a named key.
     pub fn remove_key(&self, name: &str) -> Result<(), CallError> {
         let path = format!("/api/keys/{}", quoted(name));
+        self.check_revision()?;
         let response = self.ask(Method::DELETE, &path, None)?;
         match response.status.is_success() {
             true => Ok(()),
@@ -320,7 +344,7 @@ impl Client {
         self.get("/api/invites")
     }
 
-    /// Lists the device groups. A server that has no such feature responds with 404.
+    /// Lists the device groups.
     pub fn groups(&self) -> Result<GroupList, CallError> {
         self.get("/api/groups")
     }
@@ -427,7 +451,7 @@ impl Client {
     }
 
     /// Passes streamed states to `on_state`, and updates `health`. Returns whether `on_state` accepted one. Returns
-    /// `false` if the stream is unavailable, as on an old or busy server.
+    /// `false` if the stream is unavailable, as on a busy server.
     fn listen<T: DeserializeOwned, E>(
         &self,
         job: &str,
@@ -493,6 +517,9 @@ impl Client {
         path: &str,
         body: Option<Vec<u8>>,
     ) -> Result<T, CallError> {
+        if !method.is_safe() {
+            self.check_revision()?;
+        }
         loop {
             let response = self.ask(method.clone(), path, body.clone())?;
             let error = match self.read(response) {

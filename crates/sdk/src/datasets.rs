@@ -73,6 +73,7 @@ impl Client {
         pieces: &[Digest32],
         options: &ReadOptions,
     ) -> Result<DatasetView, CallError> {
+        self.check_revision()?;
         let files = pieces.iter().map(Digest32::to_string).collect();
         let body = serde_json::to_vec(&FilePieces { files }).expect("hashes can be written");
         let headers = [self.authorization(), ("content-type", PIECES_CONTENT_TYPE)];

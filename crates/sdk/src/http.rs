@@ -7,6 +7,7 @@ use std::ops::Range;
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant, SystemTime};
 
+use shared::api::{API_REVISION, API_REVISION_HEADER};
 use ureq::SendBody;
 use ureq::http::header::{AUTHORIZATION, LOCATION};
 use ureq::http::request::Builder;
@@ -349,6 +350,7 @@ impl Endpoint {
         let request = headers.iter().fold(request, |request, (name, value)| {
             request.header(*name, *value)
         });
+        let request = request.header(API_REVISION_HEADER, API_REVISION);
         let is_authorization =
             |(name, _): &(&str, &str)| name.eq_ignore_ascii_case(AUTHORIZATION.as_str());
         match &self.login {

@@ -40,6 +40,7 @@ impl Client {
         length: u64,
         content: &mut dyn Content,
     ) -> Result<Reply, CallError> {
+        self.check_revision()?;
         if length <= MIN_PIECE_BYTES {
             return Ok(self.put_range(path, headers, 0..length, content)?);
         }

@@ -1,7 +1,7 @@
 //! Views: the fields of a response that a caller shows.
 //!
 //! A type of `shared::api` fails to parse if any part of it is unknown, such as a language, a kind of job or a
-//! WebAssembly feature of a later release. A view skips those parts, so listing and watching work with every server.
+//! WebAssembly feature of a later release. A view skips those parts, so listing and watching also work with a later server.
 
 use std::fmt;
 
@@ -53,7 +53,8 @@ pub struct JobView {
     pub error: Option<String>,
     #[serde(default)]
     pub notes: Vec<String>,
-    condition: Option<JobCondition>,
+    #[serde(default)]
+    pub condition: JobCondition,
     pub waiting: Option<String>,
     pub loading: Option<u64>,
     pub progress: Option<f64>,
@@ -65,17 +66,10 @@ pub struct JobView {
 }
 
 impl JobView {
-    pub fn condition(&self) -> JobCondition {
-        self.condition.unwrap_or_else(|| {
-            let (waiting, is_loading) = (self.waiting.as_deref(), self.loading.is_some());
-            JobCondition::of_earlier_server((self.status, self.control_state), waiting, is_loading)
-        })
-    }
-
     /// Returns the state that lists show, such as `waiting` or `nothing found`.
     pub fn word(&self) -> &'static str {
         let plain = self.status.word(self.control_state);
-        self.condition().word().unwrap_or(plain)
+        self.condition.word().unwrap_or(plain)
     }
 }
 

@@ -31,7 +31,7 @@ pub(crate) async fn show(
         trust_proxy: match app.trust_proxy {
             ProxyTrust::Nobody => ProxiesTrusted::Nobody,
             ProxyTrust::OneHop => ProxiesTrusted::OneHop,
-            // Released clients know no other value, and loopback is a network.
+            // Loopback is a network.
             ProxyTrust::Local | ProxyTrust::Networks(_) => ProxiesTrusted::Networks,
         },
         is_peer_trusted: caller.is_proxied,

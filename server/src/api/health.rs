@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use axum::Json;
 use axum::extract::State;
-use shared::api::{AuthCheck, CustomJobLimits, Health, IsoTime, PublicConfig};
+use shared::api::{API_REVISION, AuthCheck, CustomJobLimits, Health, IsoTime, PublicConfig};
 use shared::ids::JobId;
 use store::StoreError;
 
@@ -46,13 +46,14 @@ pub(crate) async fn ready(State(app): State<App>) -> Result<Json<Health>, ApiErr
 pub(crate) async fn public_config(State(app): State<App>) -> Json<PublicConfig> {
     let jobs = &app.jobs;
     Json(PublicConfig {
+        api_revision: API_REVISION,
         job_signing_public_key_spki_b64: app.signing_key.spki_b64.clone(),
         job_signing_key_id: app.signing_key.kid,
         previous_job_signing_public_key_spki_b64: app.signing_key.previous_spki_b64.clone(),
         job_signing_key_announcement: app.gateway.announcement.clone(),
         signed_job_ttl_sec: app.signed_job_ttl_sec,
-        max_file_bytes: Some(app.storage.max_file_bytes()),
-        max_storage_bytes: Some(app.storage.max_total_bytes()),
+        max_file_bytes: app.storage.max_file_bytes(),
+        max_storage_bytes: app.storage.max_total_bytes(),
         custom_job_limits: CustomJobLimits {
             max_code_bytes: jobs.max_code_bytes,
             max_args_bytes: jobs.max_args_bytes,

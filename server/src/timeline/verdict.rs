@@ -58,7 +58,7 @@ pub(super) fn verdict(part: &Part, present: Option<Present>) -> Verdict {
     let straggler = straggler(part, has_hit);
     let tail_cause = match &straggler {
         Some(straggler) => straggler.cause,
-        // Released clients know no cause for this, and the slots did wait for the last shards before the hit.
+        // The slots waited for the last shards before the hit.
         None if has_hit => LossCause::LongCall,
         None => LossCause::TooFewCalls,
     };

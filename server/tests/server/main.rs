@@ -51,6 +51,7 @@ mod released;
 mod restart;
 mod resumable;
 mod retention;
+mod revisions;
 mod scripts;
 mod secrets;
 mod sessions;

@@ -5,8 +5,6 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{ControlState, JobStatus};
-
 /// What a job or script is doing, or how it ended.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
@@ -112,27 +110,6 @@ impl JobCondition {
     /// The start of the note of a job whose [load was abandoned](Self::load_abandoned).
     pub const LOAD_ABANDONED: &str = "a device gave up loading the job";
 
-    /// Stands in for the condition in the response of a server that has none: 03b54c8f or earlier.
-    pub fn of_earlier_server(
-        (status, control_state): (JobStatus, ControlState),
-        waiting: Option<&str>,
-        is_loading: bool,
-    ) -> Self {
-        let waits_for = match waiting {
-            _ if status.is_final() => return Self::default(),
-            _ if control_state == ControlState::Paused => Some(WaitReason::Resume),
-            _ if is_loading => Some(WaitReason::Loading),
-            Some(WaitReason::NO_WORKER) => Some(WaitReason::Device),
-            Some(_) => Some(WaitReason::Unknown),
-            None => (status == JobStatus::Queued).then_some(WaitReason::Slot),
-        };
-        Self {
-            working: waits_for.is_none() || is_loading,
-            waits_for,
-            ..Self::default()
-        }
-    }
-
     /// Returns the reason why no device computes the job, if none does.
     pub fn held_up_by(self) -> Option<WaitReason> {
         self.waits_for
@@ -183,7 +160,7 @@ impl JobCondition {
 }
 
 impl WaitReason {
-    /// The field `waiting` for [`Self::Device`], by which released clients recognise that reason.
+    /// The field `waiting` for [`Self::Device`]. Programs compare it.
     pub const NO_WORKER: &str = "no worker";
 
     /// Completes "waits for …" briefly. The field `waiting` has the details and the remedy.
@@ -321,15 +298,5 @@ mod tests {
         ] {
             assert_eq!(read(fields.clone()).word(), word, "{fields}");
         }
-    }
-
-    #[test]
-    fn earlier_server_gives_the_reason_for_waiting() {
-        let of = |status, waiting| {
-            JobCondition::of_earlier_server((status, ControlState::Running), waiting, false)
-        };
-        assert!(of(JobStatus::Running, None).working);
-        assert!(of(JobStatus::Running, Some("no worker")).lacks_device());
-        assert_eq!(of(JobStatus::Done, None), JobCondition::default());
     }
 }

@@ -108,9 +108,9 @@ pub struct JobState {
     /// `collect`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub partial: Option<ReducedResult>,
-    /// What the job is doing, or how it ended. Only earlier releases omit it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub condition: Option<JobCondition>,
+    /// What the job is doing, or how it ended.
+    #[serde(default)]
+    pub condition: JobCondition,
     /// The reason why the job is blocked, in words for people.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub waiting: Option<String>,
@@ -178,17 +178,10 @@ impl JobState {
         unit_name(matches!(&self.task, TaskView::RunJs(task) if task.items.is_some()))
     }
 
-    pub fn condition(&self) -> JobCondition {
-        self.condition.unwrap_or_else(|| {
-            let (waiting, is_loading) = (self.waiting.as_deref(), self.loading.is_some());
-            JobCondition::of_earlier_server((self.status, self.control_state), waiting, is_loading)
-        })
-    }
-
     /// Returns the state that lists show, such as `waiting` or `nothing found`.
     pub fn word(&self) -> &'static str {
         let plain = self.status.word(self.control_state);
-        self.condition().word().unwrap_or(plain)
+        self.condition.word().unwrap_or(plain)
     }
 
     pub fn is_sharded(&self) -> bool {
@@ -490,7 +483,7 @@ mod tests {
             error: None,
             error_message: None,
             partial: None,
-            condition: None,
+            condition: Default::default(),
             waiting: None,
             loading: None,
             progress: None,
@@ -524,7 +517,7 @@ mod tests {
                 r#""reducer":{"type":"sum","fields":["hits","samples"]},"#,
                 r#""shards":{"total":10,"completed":4,"failed":1},"#,
                 r#""seed":"18446744073709551615","random":"seeded"},"#,
-                r#""result":null,"error":null}"#
+                r#""result":null,"error":null,"condition":{"working":false}}"#
             )
         );
     }

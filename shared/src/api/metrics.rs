@@ -23,7 +23,7 @@ pub struct ClusterMetrics {
     /// Recent throughput.
     #[serde(default)]
     pub activity: Activity,
-    /// The use of the storage quota. Only earlier releases omit it.
+    /// The use of the storage quota.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub storage: Option<super::StorageMetrics>,
 }
@@ -298,9 +298,9 @@ pub struct JobMetrics {
     pub created_at: IsoTime,
     /// Time of the last change.
     pub updated_at: IsoTime,
-    /// What the job is doing, or how it ended. Only earlier releases omit it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub condition: Option<super::JobCondition>,
+    /// What the job is doing, or how it ended.
+    #[serde(default)]
+    pub condition: super::JobCondition,
     /// The reason why the job is blocked, in words for people; omitted if it is not.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub waiting: Option<String>,
@@ -438,7 +438,7 @@ mod tests {
             assigned_worker_id: None,
             created_at: NOW,
             updated_at: NOW,
-            condition: None,
+            condition: Default::default(),
             waiting: None,
             time_left_ms: None,
             threw: false,

@@ -39,6 +39,8 @@ pub struct AuthCheck {
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct PublicConfig {
+    /// The API revision. The command and the clients submit work only to a server of their own.
+    pub api_revision: u64,
     /// The public key that signs work: SPKI DER, standard base64.
     pub job_signing_public_key_spki_b64: String,
     /// SHA-256 of that public key.
@@ -53,12 +55,10 @@ pub struct PublicConfig {
     pub job_signing_key_announcement: Option<String>,
     /// Maximum seconds between signing an assignment and starting it.
     pub signed_job_ttl_sec: u64,
-    /// Maximum size of one uploaded file. Earlier releases omit it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub max_file_bytes: Option<u64>,
-    /// The storage quota of all keys together. Earlier releases omit it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub max_storage_bytes: Option<u64>,
+    /// Maximum size of one uploaded file.
+    pub max_file_bytes: u64,
+    /// The storage quota of all keys together.
+    pub max_storage_bytes: u64,
     /// Limits of scripts.
     pub custom_job_limits: CustomJobLimits,
 }
@@ -157,13 +157,14 @@ mod tests {
             r#"{"ok":true,"now":"2026-01-01T00:00:00.000Z"}"#
         );
         let config = PublicConfig {
+            api_revision: 2,
             job_signing_public_key_spki_b64: "MIIB".into(),
             job_signing_key_id: Digest32::from_bytes([0xab; 32]),
             previous_job_signing_public_key_spki_b64: None,
             job_signing_key_announcement: None,
             signed_job_ttl_sec: 120,
-            max_file_bytes: None,
-            max_storage_bytes: None,
+            max_file_bytes: 1,
+            max_storage_bytes: 2,
             custom_job_limits: CustomJobLimits {
                 max_code_bytes: 32_768,
                 max_args_bytes: 32_768,
@@ -178,8 +179,8 @@ mod tests {
             text,
             format!(
                 concat!(
-                    r#"{{"jobSigningPublicKeySpkiB64":"MIIB","jobSigningKeyId":"{}","#,
-                    r#""signedJobTtlSec":120,"#,
+                    r#"{{"apiRevision":2,"jobSigningPublicKeySpkiB64":"MIIB","jobSigningKeyId":"{}","#,
+                    r#""signedJobTtlSec":120,"maxFileBytes":1,"maxStorageBytes":2,"#,
                     r#""customJobLimits":{{"maxCodeBytes":32768,"maxArgsBytes":32768,"#,
                     r#""maxResultBytes":1048576,"minTimeoutMs":0,"#,
                     r#""maxTimeoutMs":9007199254740991,"defaultTimeoutMs":0}}}}"#

@@ -1,6 +1,6 @@
 //! The error of a shard that has ended its job.
 //!
-//! A job's `error` is stored as text, whose start released clients read. It names the rule that ended the job first, and
+//! A job's `error` is stored as text, whose start programs read. It names the rule that ended the job first, and
 //! the program's own error last. People need the opposite order.
 
 /// A shard's error, as a job's `error` quotes it.

@@ -6,13 +6,13 @@ use super::CustomJobLimits;
 use crate::digits::grouped;
 use crate::limits::MAX_WORKBOOK_BYTES;
 
-/// A view of [`PublicConfig`](super::PublicConfig). A limit that the server does not report is left to the server.
-#[derive(Debug, Clone, Copy, Default, Deserialize)]
+/// A view of [`PublicConfig`](super::PublicConfig).
+#[derive(Debug, Clone, Copy, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct UploadLimits {
-    pub max_file_bytes: Option<u64>,
-    pub max_storage_bytes: Option<u64>,
-    pub custom_job_limits: Option<CustomJobLimits>,
+    pub max_file_bytes: u64,
+    pub max_storage_bytes: u64,
+    pub custom_job_limits: CustomJobLimits,
 }
 
 /// Each error completes a sentence that begins with the name of the input.
@@ -39,16 +39,22 @@ impl UploadLimits {
 
     /// Checks a file that the server parses into items.
     pub fn check_table(&self, bytes: u64, is_workbook: bool) -> Result<(), String> {
-        let most = is_workbook.then_some(MAX_WORKBOOK_BYTES);
-        check(bytes, most, "the limit for a workbook", "save it as CSV")?;
+        if is_workbook {
+            check(
+                bytes,
+                MAX_WORKBOOK_BYTES,
+                "the limit for a workbook",
+                "save it as CSV",
+            )?;
+        }
         self.check_total(bytes)
     }
 }
 
-fn check(bytes: u64, most: Option<u64>, limit: &str, remedy: &str) -> Result<(), String> {
-    match most.filter(|most| bytes > *most) {
-        None => Ok(()),
-        Some(most) => Err(format!(
+fn check(bytes: u64, most: u64, limit: &str, remedy: &str) -> Result<(), String> {
+    match bytes <= most {
+        true => Ok(()),
+        false => Err(format!(
             "has {} bytes, and {limit} is {}; {remedy}",
             grouped(bytes),
             grouped(most)
@@ -76,8 +82,15 @@ mod tests {
     use crate::job::JobRequestError;
 
     #[test]
-    fn only_sizes_above_a_known_limit_are_refused() {
-        let limits: UploadLimits = serde_json::from_str(r#"{"maxFileBytes": 1000}"#).unwrap();
+    fn only_sizes_above_a_limit_are_refused() {
+        let config = serde_json::json!({
+            "maxFileBytes": 1000, "maxStorageBytes": u64::MAX,
+            "customJobLimits": {
+                "maxCodeBytes": 0, "maxArgsBytes": 0, "maxResultBytes": 0,
+                "minTimeoutMs": 0, "maxTimeoutMs": 0, "defaultTimeoutMs": 0,
+            },
+        });
+        let limits: UploadLimits = serde_json::from_value(config).unwrap();
         assert_eq!(limits.check_file(1000), Ok(()));
         assert_eq!(
             limits.check_file(2_000_050).unwrap_err(),

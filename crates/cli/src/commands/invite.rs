@@ -10,7 +10,6 @@ use shared::api::NetworkLinks;
 use shared::group::{GroupName, LOCAL_GROUP};
 use shared::{qr, self_signed};
 
-use crate::connection::groups;
 use crate::connection::settings::ServerArgs;
 use crate::flags;
 use crate::terminal::failure::Failure;
@@ -68,9 +67,6 @@ struct Request<'a> {
 pub(super) fn run(args: &InviteArgs) -> Result<(), Failure> {
     let body = request(args)?;
     let client = args.server.client()?;
-    if args.group.is_some() {
-        groups::list(&client)?;
-    }
     // Only the notes below need the list, and scripts do not get those.
     let earlier = output::is_interactive()
         .then(|| client.invites().ok())
@@ -91,7 +87,6 @@ pub(super) fn run(args: &InviteArgs) -> Result<(), Failure> {
             output::out(&format!("{label}: {}", output::one_line(&text)));
         }
     }
-    // An earlier server ignores `validDays`.
     let requested_sec = body.valid_days.map(|days| days.saturating_mul(86_400));
     if let Some(mut note) = ttl_note(requested_sec.or(body.ttl_sec), invite.ttl_sec) {
         if body.ttl_sec > Some(86_400) {

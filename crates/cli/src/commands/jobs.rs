@@ -126,7 +126,7 @@ fn list_columns(job: &JobView, keys: KeyColumn) -> Vec<String> {
         keys.labelled_cell(job.key.as_deref()),
         listing::time_left_cell(job.time_left_ms),
         failures_cell(job.task.shards.map(|it| it.failed), job.failures > 0),
-        condition_cell(job.condition()),
+        condition_cell(job.condition),
     ]
 }
 

@@ -14,7 +14,7 @@ use crate::job::outcome::{self, OutputOptions};
 use crate::job::parallel::{self, ParallelArgs};
 use crate::job::program::{Program, ProgramArgs};
 use crate::job::resume::Bookmark;
-use crate::job::{late_files, limits, trial, unsent_files};
+use crate::job::{late_files, trial, unsent_files};
 use crate::terminal::failure::{Failure, Reason};
 use crate::terminal::{interrupt, output};
 
@@ -75,7 +75,7 @@ pub(super) fn run(mut args: MapArgs) -> Result<(), Failure> {
     }
     input.check_output(destination.path())?;
     let client = args.server.checked_client()?;
-    let limits = limits::of(&client)?;
+    let limits = client.limits()?;
     program.check(&limits, true)?;
     groups::confirm(&client, &args.program.options.access())?;
     program.add_python_needs(&args.program, &client)?;

@@ -9,7 +9,7 @@ use crate::job::delivery::{Destination, OutputArgs, Screening};
 use crate::job::outcome::{self, OutputOptions};
 use crate::job::program::{Program, ProgramArgs};
 use crate::job::resume::Bookmark;
-use crate::job::{discovery, limits, parallel, trial, unsent_files};
+use crate::job::{discovery, parallel, trial, unsent_files};
 use crate::terminal::failure::Failure;
 use crate::terminal::output;
 
@@ -78,7 +78,7 @@ pub(super) fn run(mut args: RunArgs) -> Result<(), Failure> {
         destination.check_capacity(units.div_ceil(size), 0)?;
     }
     let client = args.server.checked_client()?;
-    program.check(&limits::of(&client)?, false)?;
+    program.check(&client.limits()?, false)?;
     groups::confirm(&client, &args.program.options.access())?;
     program.add_python_needs(&args.program, &client)?;
     discovery::add_library_files(&args.server, &client, &mut program, || Ok(None))?;

@@ -102,7 +102,7 @@ fn page(
 }
 
 fn job_row(job: &JobView, keys: KeyColumn) -> Vec<String> {
-    let condition = job.condition();
+    let condition = job.condition;
     let reason = condition.waits_for.filter(|it| *it != WaitReason::Resume);
     let reason = reason.map(|it| it.detailed_object(job.waiting.as_deref()));
     let state = match (reason, condition.held_up_by()) {

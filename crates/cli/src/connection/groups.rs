@@ -1,29 +1,17 @@
-//! Confirms that a server has device groups. An earlier release may ignore a job's group, and run it on every device.
+//! Confirms that the device groups which a job names exist.
 
-use sdk::{CallError, Client};
+use sdk::Client;
 use shared::api::{GroupList, unknown_group};
 use shared::job::Access;
 
 use crate::terminal::failure::Failure;
 
-pub(crate) fn list(client: &Client) -> Result<GroupList, Failure> {
-    client.groups().map_err(|error| match error {
-        CallError::Rejected { status, .. } if status.as_u16() == 404 => Failure::message(format!(
-            "{} has no device groups or private jobs, so nothing was sent. Upgrade the server.",
-            client.host()
-        )),
-        CallError::Rejected { .. }
-        | CallError::InvalidResponse { .. }
-        | CallError::Unreachable(_) => error.into(),
-    })
-}
-
-/// Fails unless the server can restrict a job in this way. Call it before anything is uploaded.
+/// Fails if a group is unknown. Call it before anything is uploaded.
 pub(crate) fn confirm(client: &Client, access: &Access) -> Result<(), Failure> {
-    if *access == Access::default() {
+    if access.group.is_none() && access.verify_on.is_none() {
         return Ok(());
     }
-    let GroupList { groups } = list(client)?;
+    let GroupList { groups } = client.groups()?;
     let known = || groups.iter().map(|it| &it.name);
     let mut named = access.group.iter().chain(&access.verify_on);
     match named.find(|name| !known().any(|it| it == *name)) {

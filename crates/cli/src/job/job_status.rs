@@ -122,7 +122,7 @@ fn watch(
     let (mut is_explained, mut is_warned) = (false, false);
     let options = (POLL_FOREVER, on_outage);
     polling::until_ended(client, job, options, progress, |state: &JobState| {
-        let condition = state.condition();
+        let condition = state.condition;
         blocked.report(progress, condition, state.waiting.as_deref(), &state.notes);
         progress.describe(condition, state.word());
         live.start(state);

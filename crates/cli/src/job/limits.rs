@@ -6,7 +6,7 @@ use std::io::Read;
 use std::path::Path;
 
 use indicatif::HumanCount;
-use sdk::{CallError, Client, FileDigest};
+use sdk::FileDigest;
 use shared::api::UploadLimits;
 use shared::limits::MAX_DATASET_FILES;
 
@@ -19,21 +19,10 @@ const QUICKLY_READ_BYTES: u64 = 16 << 20;
 /// The start of a file that tells it from most others of its size.
 const HEAD_BYTES: u64 = 4096;
 
-/// Asks the server for its limits. If it reports none, it still applies them later.
-pub(crate) fn of(client: &Client) -> Result<UploadLimits, Failure> {
-    match client.get("/api/public-config") {
-        Ok(limits) => Ok(limits),
-        Err(error @ CallError::Unreachable(_)) => Err(error.into()),
-        Err(CallError::Rejected { .. } | CallError::InvalidResponse { .. }) => {
-            Ok(UploadLimits::default())
-        }
-    }
-}
-
 /// Checks a program's files if reading them would take a while.
 pub(super) fn check_before_reading(server: &ServerArgs, paths: &[&Path]) -> Result<(), Failure> {
     match total(paths.iter().map(|path| size_of(path))) > QUICKLY_READ_BYTES {
-        true => check_program_files(&of(&server.checked_client()?)?, paths),
+        true => check_program_files(&server.checked_client()?.limits()?, paths),
         false => Ok(()),
     }
 }

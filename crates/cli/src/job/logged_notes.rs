@@ -55,8 +55,6 @@ impl LoggedNotes {
         };
         match RETRIES.retry(read, |_| Ok::<_, CallError>(())) {
             Ok(()) => {}
-            // Older servers have no log.
-            Err(CallError::Rejected { status, .. }) if status == 404 => {}
             Err(error) => output::err(&output::one_line(&format!(
                 "Note: the job's notes could not be read, so a warning may be missing; `cluster logs {job}` shows them. {error}"
             ))),

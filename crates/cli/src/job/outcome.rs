@@ -345,7 +345,7 @@ pub(crate) fn returned<'r>(run: &'r RunEnvelope, console: &str) -> Result<&'r Ra
         return Err(Failure::WithReason(reason, output::one_line(&text)));
     }
     let line = output::one_line(&error.to_string());
-    // A trial run and earlier servers leave the sandbox's frames in.
+    // A trial run leaves the sandbox's frames in.
     let stack = error.stack.as_deref().map(without_sandbox_frames);
     let text = match stack.filter(|it| !it.is_empty()) {
         // A compile error's stack is only its position, which the message already has.

@@ -22,7 +22,7 @@ use crate::connection::groups;
 use crate::connection::settings::ServerArgs;
 use crate::job::program::{Program, ProgramArgs};
 use crate::job::resume::Bookmark;
-use crate::job::{device_path, discovery, input, limits, trial};
+use crate::job::{device_path, discovery, input, trial};
 use crate::terminal::failure::Failure;
 use crate::terminal::{interrupt, output};
 pub(crate) use arguments::{ParallelArgs, rearranged};
@@ -151,7 +151,7 @@ fn submit(
     program: &mut Program,
     tasks: &[Task],
 ) -> Result<(String, Bookmark), Failure> {
-    let limits = limits::of(client)?;
+    let limits = client.limits()?;
     program.check(&limits, true)?;
     groups::confirm(client, &args.options.access())?;
     program.add_python_needs(args, client)?;

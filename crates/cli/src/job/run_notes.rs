@@ -14,7 +14,7 @@ const POSITION_PREFIX: &str = "job.js:";
 pub(crate) fn report(client: &Client, job: &str, state: &WithJson<JobView>) {
     let notes = match state.parsed.task.shards {
         Some(shards) if shards.failed > 0 => vec![of_shards(client, job, shards)],
-        Some(_) if state.parsed.condition().outcome == Some(JobOutcome::NoHit) => {
+        Some(_) if state.parsed.condition.outcome == Some(JobOutcome::NoHit) => {
             vec!["the search found nothing".to_owned()]
         }
         Some(_) => Vec::new(),

@@ -9,13 +9,10 @@ pub(crate) fn report(state: &JobState) {
     let Some(checked) = state.checks.as_deref().filter(|it| it.checked > 0) else {
         return;
     };
-    let summary = match checked.stop_note() {
-        // Every server that sends a condition has this among the job's notes.
-        Some(_) if state.condition.is_some() => return,
-        Some(note) => note,
-        None => line(checked),
-    };
-    output::err(&format!("Note: {}", output::one_line(&summary)));
+    // If the checks have stopped, the job's notes say so.
+    if checked.stop_note().is_none() {
+        output::err(&format!("Note: {}", output::one_line(&line(checked))));
+    }
 }
 
 fn line(checked: &Checked) -> String {

@@ -131,7 +131,7 @@ pub(crate) fn follow(client: &Client, job: &str, wait: Wait) -> Result<(), Failu
                     if is_watched || wait.poll.limit == FOREVER {
                         blocked.report(
                             &progress,
-                            state.condition(),
+                            state.condition,
                             state.waiting.as_deref(),
                             &state.notes,
                         );

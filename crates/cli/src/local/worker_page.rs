@@ -45,12 +45,12 @@ const READ_STATUS: &str = "(() => {
         canTryAgain: can('again') };
 })()";
 
-/// A JavaScript function that fills in the page and presses Start. Pages of earlier releases have no name. An unattended
-/// worker has no user who could raise the default data limit.
+/// A JavaScript function that fills in the page and presses Start. An unattended worker has no user who could raise
+/// the default data limit.
 const START: &str = "({ threads, name, memoryGb }) => {
     const set = (id, value) => {
         const input = document.getElementById(id);
-        if (!input || value === null) return;
+        if (value === null) return;
         input.value = value;
         input.dispatchEvent(new Event('change', { bubbles: true }));
     };

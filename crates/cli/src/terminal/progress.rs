@@ -77,7 +77,7 @@ impl Progress {
 
     /// Shows the shards of a polled job state.
     pub(crate) fn show(&self, state: &JobView) {
-        self.describe(state.condition(), state.word());
+        self.describe(state.condition, state.word());
         self.advance(state.task.shards, state.progress);
     }
 

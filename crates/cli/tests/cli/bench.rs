@@ -330,7 +330,8 @@ fn send(signal: &str, target: &str) {
 
 #[test]
 fn bench_timeout_names_the_blocked_reason() {
-    let alone = r#"{"status": "running", "waiting": "no worker"}"#;
+    let alone =
+        r#"{"status": "running", "waiting": "no worker","condition":{"waitsFor":"device"}}"#;
     let polls = [(200, alone); 50];
     let server = Server::responding(&[&[(200, WORKERS), (201, CREATED)], &polls[..]].concat());
     let running = cluster_bench(&server, &["--timeout-ms", "300"]);

@@ -774,8 +774,7 @@ fn job_list_shows_status_and_shards() {
             "totalShards":10,"completedShards":5,"timeLeftMs":180000},
            {"jobId":"j1","status":"done","controlState":"running","createdAt":"2026-01-01T00:00:00.000Z"}]}}"#,
         ),
-        // An earlier release has no scripts.
-        (404, r#"{"error":"Not found."}"#),
+        (200, r#"{"sessions":[]}"#),
     ]);
     assert_output(
         &with_server(&server, &["jobs"]),

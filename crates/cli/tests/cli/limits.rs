@@ -12,7 +12,7 @@ fn limited(request: &Request) -> Reply {
         return common_routes(request);
     }
     let config = json!({
-        "maxFileBytes": 1000, "maxStorageBytes": 2500,
+        "apiRevision": shared::api::API_REVISION, "maxFileBytes": 1000, "maxStorageBytes": 2500,
         "customJobLimits": {
             "maxCodeBytes": 1024, "maxArgsBytes": 1024, "maxResultBytes": 1024,
             "minTimeoutMs": 0, "maxTimeoutMs": 0, "defaultTimeoutMs": 0,
@@ -84,7 +84,7 @@ fn what_is_certain_to_be_refused_is_not_uploaded() {
             "ZIP archive is 200,000",
         ),
     ] {
-        let server = Routes::new(limited);
+        let server = Routes::bare(limited);
         let output = cluster(
             &server,
             directory.path(),
@@ -108,7 +108,7 @@ fn equal_files_count_once_against_the_quota() {
         fs::write(directory.path().join("copies").join(name), [0; 900]).unwrap();
     }
     let args = ["map", "f.js", "--input", "copies", "--detach"];
-    let output = cluster(&Routes::new(limited), directory.path(), &args);
+    let output = cluster(&Routes::bare(limited), directory.path(), &args);
     assert!(output.status.success(), "{output:?}");
 }
 

@@ -70,6 +70,7 @@ pub(crate) fn common_routes(request: &Request) -> Reply {
     let (method, path) = request.line.split_once(' ').unwrap();
     match (method, path.split('?').next().unwrap()) {
         ("get", "/api/auth/check") => Reply::Json(200, r#"{"ok":true}"#.into()),
+        ("get", "/api/sessions") => Reply::Json(200, r#"{"sessions":[]}"#.into()),
         ("put", path) => {
             let hash = path.strip_prefix("/api/files/").unwrap();
             let stored = json!({"hash": hash, "bytes": request.body.len()});
@@ -1363,11 +1364,23 @@ fn files_that_the_server_lists_are_not_uploaded_unless_they_vanish() {
 }
 
 #[test]
-fn restricted_job_uploads_nothing_unless_the_server_has_its_group() {
+fn nothing_is_uploaded_for_another_api_revision_or_an_unknown_group() {
     let directory = tempfile::tempdir().unwrap();
     fs::write(directory.path().join("job.js"), "return item").unwrap();
     fs::write(directory.path().join("in.csv"), "a\n1\n").unwrap();
-    let released = Routes::new(common_routes);
+    let with_config = |config: Value| {
+        Routes::bare(move |request| match request.line.as_str() {
+            "get /api/public-config" => Reply::Json(200, config.to_string()),
+            "get /api/groups" => {
+                Reply::Json(200, r#"{"groups":[{"name":"lab","workers":0}]}"#.into())
+            }
+            _ => common_routes(request),
+        })
+    };
+    let (released, later) = (
+        with_config(json!({})),
+        with_config(json!({"apiRevision": 1000})),
+    );
     let current = Routes::new(|request| match request.line.as_str() {
         "get /api/groups" => {
             Reply::Json(200, r#"{"groups":[{"name":"office","workers":0}]}"#.into())
@@ -1387,6 +1400,12 @@ fn restricted_job_uploads_nothing_unless_the_server_has_its_group() {
             "Upgrade the server",
         ),
         (&released, "invite --group lab", "Upgrade the server"),
+        (
+            &released,
+            "submit --a 1 --b 2",
+            "has API revision 1, and this client has",
+        ),
+        (&later, "map job.js --input in.csv", "Upgrade the client"),
         (&current, "run job.js --verify-on lab", "no group 'lab'"),
         (
             &current,

@@ -6,6 +6,8 @@ use std::io::{BufRead, BufReader, Write};
 use std::net::{TcpListener, TcpStream};
 use std::sync::{Arc, Mutex};
 
+use crate::support::public_config;
+
 #[derive(Debug, Clone)]
 pub(crate) struct Request {
     /// Method, path and query.
@@ -36,7 +38,20 @@ pub(crate) struct Routes {
 }
 
 impl Routes {
+    /// Starts a server that responds to the check of its API revision by itself, and does not record that request.
     pub(crate) fn new(response: impl Fn(&Request) -> Reply + Send + Sync + 'static) -> Self {
+        Self::start(Some(public_config().to_string()), response)
+    }
+
+    /// Starts a server that passes every request to `response`.
+    pub(crate) fn bare(response: impl Fn(&Request) -> Reply + Send + Sync + 'static) -> Self {
+        Self::start(None, response)
+    }
+
+    fn start(
+        config: Option<String>,
+        response: impl Fn(&Request) -> Reply + Send + Sync + 'static,
+    ) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let host = format!("http://{}", listener.local_addr().unwrap());
         let requests = Arc::new(Mutex::new(Vec::new()));
@@ -44,9 +59,15 @@ impl Routes {
         std::thread::spawn(move || {
             for stream in listener.incoming() {
                 let (response, seen) = (Arc::clone(&response), Arc::clone(&seen));
+                let config = config.clone();
                 std::thread::spawn(move || {
                     let mut stream = BufReader::new(stream.unwrap());
                     let request = read(&mut stream);
+                    if let Some(config) =
+                        config.filter(|_| request.line == "get /api/public-config")
+                    {
+                        return write(stream.into_inner(), Reply::Json(200, config));
+                    }
                     seen.lock().unwrap().push(request.clone());
                     write(stream.into_inner(), response(&request));
                 });

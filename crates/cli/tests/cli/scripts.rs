@@ -163,7 +163,7 @@ fn sharded_job_does_not_fall_back_to_a_single_run_on_a_terminal() {
         "--units-per-shard",
         "1",
     ];
-    let waiting = r#"{"status":"running","executionModel":"sharded","waiting":"no worker"}"#;
+    let waiting = r#"{"status":"running","executionModel":"sharded","waiting":"no worker","condition":{"waitsFor":"device"}}"#;
     let patient = Server::responding(&[(201, r#"{"jobId":"id-1"}"#), (200, waiting), (200, DONE)]);
     let shown = on_terminal(&patient, &sharded);
     assert!(shown.contains("no device is connected"), "{shown}");
@@ -182,8 +182,8 @@ fn sharded_job_does_not_fall_back_to_a_single_run_on_a_terminal() {
 
 #[test]
 fn terminal_shows_why_a_job_is_queued() {
-    let queued = r#"{"status":"queued","controlState":"running","executionModel":"single"}"#;
-    let paused = r#"{"status":"queued","controlState":"paused","executionModel":"single"}"#;
+    let queued = r#"{"status":"queued","condition":{"waitsFor":"slot"}}"#;
+    let paused = r#"{"status":"queued","controlState":"paused","condition":{"waitsFor":"resume"}}"#;
     for (state, words) in [(queued, "waits for a free slot"), (paused, " paused")] {
         let server = Server::responding(&[(201, r#"{"jobId":"id-1"}"#), (200, state), (200, DONE)]);
         let shown = on_terminal(&server, &["--code", "x"]);

@@ -4,7 +4,22 @@ use std::io::{BufRead, BufReader, Write};
 use std::net::TcpListener;
 use std::sync::mpsc;
 
-/// A mock server that sends scripted responses in order, one per request, and records the requests.
+use serde_json::{Value, json};
+use shared::api::API_REVISION;
+
+/// Returns the public configuration of a server with this build's API revision, and limits that no test reaches.
+pub(crate) fn public_config() -> Value {
+    json!({
+        "apiRevision": API_REVISION, "maxFileBytes": u64::MAX, "maxStorageBytes": u64::MAX,
+        "customJobLimits": {
+            "maxCodeBytes": u32::MAX, "maxArgsBytes": u32::MAX, "maxResultBytes": u32::MAX,
+            "minTimeoutMs": 0, "maxTimeoutMs": 0, "defaultTimeoutMs": 0,
+        },
+    })
+}
+
+/// A mock server that sends scripted responses in order, one per request, and records the requests. The check of its API
+/// revision is outside the script.
 pub(crate) struct Server {
     pub(crate) host: String,
     pub(crate) requests: mpsc::Receiver<String>,
@@ -20,10 +35,17 @@ impl Server {
             .map(|(status, body)| (*status, (*body).to_owned()))
             .collect();
         std::thread::spawn(move || {
-            for (status, body) in responses {
+            let mut responses = responses.into_iter();
+            while responses.len() > 0 {
                 let (stream, _) = listener.accept().unwrap();
                 let mut reader = BufReader::new(stream);
-                sender.send(read_request(&mut reader)).unwrap();
+                let request = read_request(&mut reader);
+                let (status, body) = if request.contains("/api/public-config HTTP/") {
+                    (200, public_config().to_string())
+                } else {
+                    sender.send(request).unwrap();
+                    responses.next().unwrap()
+                };
                 write!(
                     reader.get_mut(),
                     "HTTP/1.1 {status} X\r\ncontent-type: application/json\r\n\

@@ -196,8 +196,7 @@ fn result_stream_that_keeps_breaking_is_reported() {
 
 #[test]
 fn upload_of_an_unreadable_file_is_not_retried() {
-    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let host = format!("http://{}", listener.local_addr().unwrap());
+    let host = Routes::new(|_| Reply::Cut).host;
     let directory = std::fs::File::open(env!("CARGO_MANIFEST_DIR")).unwrap();
     let digest = sdk::FileDigest::of(&b"content"[..]).unwrap();
     let error = client(&host).store(digest, directory).unwrap_err();

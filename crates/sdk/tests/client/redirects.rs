@@ -98,7 +98,7 @@ fn missing_or_wrong_base_path_is_discovered() {
         "get /" => moved(302, "/grid"),
         _ => Reply::Json(404, r#"{"error":"Not found."}"#.into()),
     };
-    let server = Routes::new(response);
+    let server = Routes::bare(response);
     for typed in ["", "/wrong"] {
         let client = client(&format!("{}{typed}", server.host));
         assert_eq!(client.get::<Value>("/api/workers").unwrap(), json!([]));
@@ -107,7 +107,7 @@ fn missing_or_wrong_base_path_is_discovered() {
     let shown = server.requests("get /grid/api/public-config");
     assert!(!shown.is_empty());
     assert!(shown.iter().all(|request| request.authorization.is_empty()));
-    let nothing = Routes::new(|_| Reply::Json(404, r#"{"error":"Not found."}"#.into()));
+    let nothing = Routes::bare(|_| Reply::Json(404, r#"{"error":"Not found."}"#.into()));
     let error = client(&nothing.host)
         .get::<Value>("/api/workers")
         .unwrap_err();

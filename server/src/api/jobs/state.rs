@@ -48,7 +48,7 @@ pub(super) fn of_live(job: JobId, live: &LiveJob) -> JobState {
     state
         .notes
         .extend(state.checks.as_deref().and_then(Checked::stop_note));
-    state.condition = Some(live.condition);
+    state.condition = live.condition;
     if live.condition.stalled {
         state.notes.push(JobCondition::STALLED.to_owned());
     }
@@ -94,7 +94,7 @@ pub(super) fn of_stored(stored: &StoredJob, keys: &ClientKeys, detail: Detail) -
         .map(|it| it.to_string());
     state.status = status;
     let is_key_removed = keys.is_removed(&stored.owner);
-    state.condition = Some(job_status::condition_of_stored(stored, is_key_removed));
+    state.condition = job_status::condition_of_stored(stored, is_key_removed);
     state.notes = notes(&stored.spec, &stored.incompatible, failed_shards);
     state.notes.extend(missing_item_note(stored));
     state.notes.extend(difference_note(stored.checked.as_ref()));
@@ -239,7 +239,7 @@ fn unfinished(
         error: None,
         error_message: None,
         partial: None,
-        condition: None,
+        condition: Default::default(),
         waiting: None,
         loading: None,
         progress: None,

@@ -150,13 +150,13 @@ impl JobStats {
         let running = newest.into_iter().map(|(job, brief, progress)| {
             let assigned = whole(brief.plan).and_then(|()| holder(job));
             JobMetrics {
-                condition: condition(job, &progress),
+                condition: condition(job, &progress).unwrap_or_default(),
                 ..brief.line(job, &progress, has_workers, assigned.cloned())
             }
         });
         let ended = self.ended.iter().map(|ended| {
             let mut line = ended.line.clone();
-            line.condition.get_or_insert_default().key_removed = is_removed(&ended.ownership.owner);
+            line.condition.key_removed = is_removed(&ended.ownership.owner);
             line
         });
         report.jobs = running.chain(ended).collect();
@@ -203,7 +203,7 @@ impl Brief {
             assigned_worker_id: assigned,
             created_at: IsoTime(self.created_at),
             updated_at: IsoTime(self.updated_at),
-            condition: None,
+            condition: Default::default(),
             waiting: job_status::waiting_for(progress, None, &self.access, has_workers),
             time_left_ms: self
                 .time_left_ms
@@ -245,7 +245,7 @@ fn line_of_ended(job: EndedJob) -> JobMetrics {
         assigned_worker_id: None,
         created_at: IsoTime(job.created_at),
         updated_at: IsoTime(job.ended_at),
-        condition: Some(condition),
+        condition,
         waiting: None,
         time_left_ms: None,
         threw: job.plan == Plan::Single && job.failed_shards > 0,

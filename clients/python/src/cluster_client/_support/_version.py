@@ -7,6 +7,8 @@ from importlib import resources
 from typing import Any
 
 RELEASE = "0.1.0"
+#: The client submits work only to a server with the same `apiRevision`.
+API_REVISION = 2
 
 
 def version() -> str:

@@ -11,10 +11,10 @@ import time
 import uuid
 from collections.abc import Callable, Mapping
 from email.message import Message
-from functools import cached_property
 from typing import Any
 
 from .._errors import ClusterError, KeyRefused, OutOfTime, Refused, Unreachable
+from .._support._version import API_REVISION
 from ._http import Http, Response, Stream, compressed
 
 _log = logging.getLogger("cluster_client")
@@ -47,6 +47,7 @@ class ApiClient:
         #: The outages that were reported since the last success, so that several threads report one once.
         self.outages: set[int] = set()
         self.reports_outages = True
+        self._limits: Mapping[str, int] = {}
 
     def limit_retries(self, seconds: float | None) -> None:
         """Validates the user's option `retry_seconds`, and limits how long a request is retried.
@@ -61,12 +62,24 @@ class ApiClient:
             raise ValueError("retry_seconds must be 0 or more. Leave it out to retry without a limit")
         self.retry_seconds = seconds
 
-    @cached_property
+    def check_revision(self, until: float | None = None) -> None:
+        """Raises unless the server has this client's API revision. Once it has, the server is not asked again."""
+        if self._limits:
+            return
+        config = self.get("/api/public-config", until)
+        if (revision := config.get("apiRevision", 1)) != API_REVISION:
+            raise Refused(
+                f"The server has API revision {revision}, and this client has revision {API_REVISION}. Upgrade the "
+                f"{'server' if revision < API_REVISION else 'client'}, so that both are of the same release.",
+                400,
+            )
+        self._limits = config["customJobLimits"] | {name: config[name] for name in ("maxFileBytes", "maxStorageBytes")}
+
+    @property
     def limits(self) -> Mapping[str, int]:
-        """The server's size limits for jobs and files. Earlier releases do not report the latter."""
-        config = self.get("/api/public-config")
-        stored = {name: config.get(name, 1 << 50) for name in ("maxFileBytes", "maxStorageBytes")}
-        return {**config["customJobLimits"], **stored}
+        """The server's size limits for jobs and files."""
+        self.check_revision()
+        return self._limits
 
     def get(self, path: str, until: float | None = None) -> Any:
         """Returns the JSON at a path. The deadline `until`, in `time.monotonic()` seconds, limits the retries."""
@@ -110,6 +123,8 @@ class ApiClient:
         self, method: str, path: str, body: bytes, headers: Mapping[str, str] | None, seconds: float, backoff: Backoff
     ) -> Response | None:
         """Sends a request once. After a transient error, waits for the backoff and returns None."""
+        if method != "GET":
+            self.check_revision(backoff.until)
         try:
             response = self.http.request(method, path, body, headers, seconds)
         except Unreachable as error:
@@ -132,6 +147,7 @@ class ApiClient:
     ) -> Stream | None:
         """Opens a streaming response. After a transient error, waits for the backoff and returns None."""
         if body:
+            self.check_revision(backoff.until)
             body, headers = self.encoded(body, headers or {})
         try:
             stream = self.http.stream(path, _MAX_SILENCE_SECONDS, until, body, headers)
@@ -175,7 +191,7 @@ class Backoff:
     """Exponential backoff with jitter between the attempts of one request."""
 
     def __init__(self, api: ApiClient, until: float | None) -> None:
-        self._api, self._until = api, until
+        self._api, self.until = api, until
         self._begin = time.monotonic()
         self._next = _INITIAL_BACKOFF_SECONDS
         self._first_failure: float | None = None
@@ -198,7 +214,7 @@ class Backoff:
         is_misconfigured = isinstance(error.__cause__, ssl.SSLCertVerificationError) and not self._api.has_responded
         if is_misconfigured or now + pause > self._begin + retry_seconds:
             raise error
-        if self._until is not None and now + pause > self._until:
+        if self.until is not None and now + pause > self.until:
             raise OutOfTime(str(error)) from error
         self._first_failure = self._first_failure or now
         if now + pause >= self._first_failure + _REPORT_AFTER_SECONDS or isinstance(error.__cause__, TimeoutError):

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from .._errors import ClusterError, Refused
+from .._errors import ClusterError
 from ._api import ApiClient
 
 #: The options, as the API spells them. Its `group` is inside `requires`.
@@ -53,7 +53,7 @@ class Guard:
         self._known: list[str] | None = None
 
     def check(self, fields: Mapping[str, Any]) -> None:
-        """Raises unless the server can restrict the job as `fields` say, and its results are safe to read."""
+        """Raises unless the groups that `fields` name exist, and its results are safe to read."""
         self.check_options(fields)
         self.check_with_server(fields)
 
@@ -67,26 +67,16 @@ class Guard:
     def check_with_server(self, fields: Mapping[str, Any]) -> None:
         """Raises unless the device groups that a job's options name exist. The server's list of groups is cached."""
         names = [it for it in (group_of(fields), fields.get("verifyOn")) if it is not None]
-        if not names and not fields.get("private"):
+        if not names:
             return
         if self._known is None or any(it not in self._known for it in names):
-            self._known = self._groups()
+            self._known = [it["name"] for it in self._api.get("/api/groups")["groups"]]
         for name in names:
             if name not in self._known:
                 raise ClusterError(
                     f"There is no group {name!r}, or all its invites are revoked. This server has: "
                     f"{', '.join(self._known[:10]) or 'none'}. An admin creates one with `cluster invite --group NAME`"
                 )
-
-    def _groups(self) -> list[str]:
-        try:
-            return [it["name"] for it in self._api.get("/api/groups")["groups"]]
-        except Refused as error:
-            if error.status != 404:
-                raise
-        raise ClusterError(
-            f"{self._api.http.url} has no device groups or private jobs, so nothing was sent. Upgrade the server"
-        )
 
     def _check_results(self, fields: Mapping[str, Any]) -> None:
         if not self._may_unpickle:

@@ -26,7 +26,7 @@ from typing import NamedTuple
 from urllib.parse import unquote, urlsplit
 
 from .._errors import OutOfTime, Unreachable
-from .._support._version import RELEASE
+from .._support._version import API_REVISION, RELEASE
 from ._no_proxy import is_exempt
 
 _CONNECT_SECONDS = 10
@@ -147,6 +147,7 @@ class Http:
         self._base = parts.path
         self._headers = {"accept-encoding": "identity", **_auth_headers(parts.username, parts.password, key)}
         self._headers["user-agent"] = f"cluster-client/{RELEASE}"  # Firewalls block requests without one.
+        self._headers["api-revision"] = str(API_REVISION)
         self._tls = _tls_context() if self._is_https else None
         self._proxy = None if self.is_loopback else _proxy_for(parts.scheme.lower(), self._host, self._port)
         self._idle: list[http.client.HTTPConnection] = []

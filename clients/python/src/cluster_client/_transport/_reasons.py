@@ -24,7 +24,7 @@ PAUSED = "paused, until someone resumes its job"
 
 def reason_in(status: Mapping[str, Any]) -> str | None:
     """Completes the sentence "f() is …" from a job's status or progress line. Waiting for a free slot is normal."""
-    kind = _waits_for(status)
+    kind = status.get("condition", {}).get("waitsFor")
     if kind == "resume":
         return PAUSED
     if kind == "device":
@@ -33,15 +33,6 @@ def reason_in(status: Mapping[str, Any]) -> str | None:
         return f"loading on {devices} device{'' if devices == 1 else 's'}"
     details = status.get("waiting")
     return f"waiting for {printable(details)}" if details else None
-
-
-def _waits_for(status: Mapping[str, Any]) -> object:
-    if "condition" in status:
-        return status["condition"].get("waitsFor")
-    # Servers of 03b54c8f and earlier send no condition.
-    if status.get("controlState") == "paused":
-        return "resume"
-    return "device" if status.get("waiting") == "no worker" else None
 
 
 def warning_in(status: Mapping[str, Any]) -> str | None:

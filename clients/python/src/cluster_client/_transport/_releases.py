@@ -58,7 +58,7 @@ class Releases:
             self._schedule(is_urgent=self._bytes >= _URGENT_BYTES)
 
     def take(self) -> dict[str, Any]:
-        """Takes pending fields to add to a request. Older servers reject `received`, even if it is empty."""
+        """Takes pending fields to add to a request."""
         with self._changed:
             released = [*islice(self._released, _MAX_JOBS)]
             for job in released:

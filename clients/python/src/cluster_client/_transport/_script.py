@@ -63,7 +63,7 @@ class Script:
         self._lock, self._sending, self._is_urgent = threading.RLock(), threading.Lock(), threading.Event()
         self._clients: weakref.WeakSet[Client] = weakref.WeakSet()
         self._counts, self._client_id, self._name = Counts(), uuid.uuid4().hex, ""
-        self._is_supported = self._is_private = self._is_running = self._is_closed = self._is_interrupted = False
+        self._has_server = self._is_private = self._is_running = self._is_closed = self._is_interrupted = False
         #: False in a notebook or a shell. Python deletes `__main__.__file__` before the exit handlers run.
         self._is_file = False
         #: The last report that the server has accepted.
@@ -109,9 +109,9 @@ class Script:
             self._start()
 
     def accepted(self) -> None:
-        """Notes that the server takes reports, which earlier releases do not."""
+        """Begins the reports, once a server has accepted a job or shown its devices."""
         with self._lock:
-            self._is_supported = True
+            self._has_server = True
             self._start()
 
     def ended(
@@ -136,11 +136,11 @@ class Script:
         """Fetches the server's summary of how devices spent their time on this program, without individual spans."""
         self._send()
         if self._id is None:
-            raise ClusterError("The server has no timeline of these calls: wait for a result, or upgrade the server")
+            raise ClusterError("The server has no timeline of these calls: wait for a result first")
         return self._api.get(f"/api/sessions/{self._id}/timeline?spans=0")
 
     def _start(self) -> None:
-        if self._is_supported and not self._is_running:
+        if self._has_server and not self._is_running:
             with contextlib.suppress(RuntimeError):  # The interpreter is exiting, and `close` follows.
                 threading.Thread(target=self._run, name="cluster-report", daemon=True).start()
                 self._is_running = True
@@ -172,7 +172,7 @@ class Script:
             with self._lock:
                 body, client_id = self._body(running), self._client_id
                 is_due = self._counts.has_open_calls() and time.monotonic() >= self._sent_at + _ALIVE_SECONDS
-            if not self._is_supported or (body == self._sent and not is_due):
+            if not self._has_server or (body == self._sent and not is_due):
                 return True
             try:
                 response = self._api.http.request("POST", "/api/sessions", body, JSON, CLEANUP_SECONDS)

@@ -74,12 +74,6 @@ pub(super) fn check(
 fn inspect(probe: &Probe, host: &Host, key: &Accepted<'_>) -> Result<Seen, Finding> {
     let path = "/api/connection";
     let plain = probe.get(path, &[key.header()])?;
-    if plain.status == 404 && plain.error().is_some() {
-        return Err(Finding::warn(
-            "the server is too old to report how a request reached it",
-            "install this version on the server, too",
-        ));
-    }
     let spoofed_address = SPOOFED_ADDRESS.to_string();
     let spoofing = [key.header(), (FORWARDED_FOR, &spoofed_address)];
     let mut spoofed = probe.get(path, &spoofing)?;

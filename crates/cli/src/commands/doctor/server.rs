@@ -1,7 +1,7 @@
 //! The server and database checks, including the base path.
 
 use sdk::{Host, Reply};
-use shared::api::{Health, PublicConfig};
+use shared::api::{Health, PublicConfig, check_server_revision};
 
 use super::finding::Finding;
 use crate::commands::doctor::probe::Probe;
@@ -27,6 +27,12 @@ pub(super) fn check(probe: &Probe, host: &Host) -> Result<(Finding, ServerInfo),
     let config = probe.get("/api/public-config", &[])?;
     if is_wrong_base_path(&config) {
         return Err(diagnose_base_path(probe, host));
+    }
+    if let Err(mismatch) = check_server_revision(&unexpected::read(&config, host)?) {
+        return Err(Finding::fail(
+            mismatch,
+            "`cluster --version` and `cluster-server --version` show the releases",
+        ));
     }
     let config: PublicConfig = unexpected::read(&config, host)?;
     let seen = format!("{host} answers in {} ms", response.took.as_millis());

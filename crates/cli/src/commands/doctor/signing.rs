@@ -69,13 +69,14 @@ mod tests {
 
     fn config(key: &str, kid: Digest32) -> PublicConfig {
         PublicConfig {
+            api_revision: shared::api::API_REVISION,
             job_signing_public_key_spki_b64: key.into(),
             job_signing_key_id: kid,
             previous_job_signing_public_key_spki_b64: None,
             job_signing_key_announcement: None,
             signed_job_ttl_sec: 120,
-            max_file_bytes: None,
-            max_storage_bytes: None,
+            max_file_bytes: 0,
+            max_storage_bytes: 0,
             custom_job_limits: CustomJobLimits {
                 max_code_bytes: 1,
                 max_args_bytes: 1,

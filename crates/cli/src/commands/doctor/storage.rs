@@ -9,8 +9,7 @@ use super::key::Accepted;
 use crate::commands::doctor::probe::Probe;
 use crate::commands::doctor::unexpected;
 
-/// Returns a warning if the storage is full for this key. Earlier servers do not tell, and other checks report a server
-/// that does not respond.
+/// Returns a warning if the storage is full for this key. Other checks report a server that does not respond.
 pub(super) fn check(probe: &Probe, host: &Host, key: &Accepted<'_>) -> Option<Finding> {
     let get = |path| probe.get(path, &[key.header()]).ok();
     let metrics: ClusterMetrics =

@@ -88,7 +88,7 @@ fn columns(job: &JobState) -> Vec<String> {
             0 => String::new(),
             failures => format!("{failures} failed"),
         },
-        job.condition().warnings().join("; "),
+        job.condition.warnings().join("; "),
     ]
 }
 

@@ -42,8 +42,8 @@ impl Program {
     fn check_request(&self, limits: &UploadLimits, has_items: bool) -> Result<(), Failure> {
         let sizes = limits.custom_job_limits;
         let limits = JobLimits {
-            max_code_bytes: sizes.map_or(usize::MAX, |it| it.max_code_bytes),
-            max_args_bytes: sizes.map_or(usize::MAX, |it| it.max_args_bytes),
+            max_code_bytes: sizes.max_code_bytes,
+            max_args_bytes: sizes.max_args_bytes,
             default_timeout_ms: 0,
             max_collect_bytes: u64::MAX,
         };

@@ -2,7 +2,6 @@
 
 use std::time::{Duration, Instant};
 
-use sdk::views::JobView;
 use sdk::{CallError, Client};
 use shared::api::{JobCondition, WaitReason};
 
@@ -53,7 +52,7 @@ fn activity(client: &Client) -> Result<Activity, CallError> {
     let has_busy_devices = |it: JobCondition| {
         it.working || matches!(it.waits_for, Some(WaitReason::Slot | WaitReason::OtherKeys))
     };
-    let conditions = || jobs.iter().map(JobView::condition);
+    let conditions = || jobs.iter().map(|job| job.condition);
     Ok(if conditions().any(has_busy_devices) {
         Activity::Running
     } else if conditions().any(|it| it.waits_for != Some(WaitReason::Resume))

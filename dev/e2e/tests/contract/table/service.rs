@@ -14,7 +14,7 @@ fn config(ttl_sec: u64, limits: Value) -> Value {
         "jobSigningPublicKeySpkiB64": "<spki := like [A-Za-z0-9+/]{392}>",
         "+jobSigningKeyId": "<kid := like [0-9a-f]{64}>",
         "signedJobTtlSec": ttl_sec, "customJobLimits": limits, "+maxFileBytes": 268_435_456,
-        "+maxStorageBytes": "<int>",
+        "+maxStorageBytes": "<int>", "+apiRevision": "<int>",
     })
 }
 

@@ -16,7 +16,7 @@ from typing import Any, NamedTuple, Protocol
 
 from ..._common import _forks
 from ..._common._protocol import PROBING, TOOLS
-from ..._errors import CannotTravel, ClusterError, OutOfTime, Refused
+from ..._errors import CannotTravel, ClusterError, OutOfTime
 from ..._transport._api import ApiClient
 from .._pickling._modules import PACKAGE, Needs, is_own, is_own_path
 from ._environment import Environment
@@ -62,12 +62,7 @@ _NOTHING = _Found(Packages([], []), Resolution({}, {}), {}, {})
 
 def offer_of(api: ApiClient, until: float | None = None) -> Offer:
     """Asks the server for its packages."""
-    try:
-        packages = api.get("/api/packages", until)["packages"]
-    except Refused as error:
-        if error.status != 404:  # Older servers lack the route.
-            raise
-        packages = []
+    packages = api.get("/api/packages", until)["packages"]
     # Several packages may share a namespace, such as `google`.
     owners: dict[str, list[str]] = {}
     for package in packages:

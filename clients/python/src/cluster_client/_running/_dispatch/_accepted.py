@@ -14,8 +14,6 @@ from ._output import LiveOutput
 
 #: A job that takes this long stays in the job list.
 _KEPT_SECONDS = 5.0
-# If the server cannot free acknowledged results, a job with more result bytes than this is deleted anyway.
-_MAX_KEPT_BYTES = 1 << 20
 _MAX_UNSHARED_BYTES = 1 << 20
 # Shorter waits are not reported: a job may lack devices briefly, as while a server starts or devices load it.
 _REPORT_AFTER_SECONDS = 3.0
@@ -26,10 +24,7 @@ _LONG_CALL_SECONDS = 1.0
 class AcceptedJob:
     """The state of a job that the server has accepted. The dispatcher's lock guards all fields."""
 
-    def __init__(self, job: str, batch: Batch, *, is_acknowledged: bool) -> None:
-        # Whether the server frees results once the client acknowledges them. Older servers keep them as long as the
-        # job.
-        self.is_acknowledged = is_acknowledged
+    def __init__(self, job: str, batch: Batch) -> None:
         self.id, self.batch_options = job, batch.batch_options
         self.name = batch.attempts[0].name
         #: The attempts without a result, by index.
@@ -81,7 +76,7 @@ class AcceptedJob:
 
     def is_kept(self) -> bool:
         """Whether the job would stay in the server's job list if it ended now."""
-        if self.is_replaced or (not self.is_acknowledged and self.result_bytes > _MAX_KEPT_BYTES):
+        if self.is_replaced:
             return False
         return self._is_kept or time.monotonic() >= self.begin + _KEPT_SECONDS
 

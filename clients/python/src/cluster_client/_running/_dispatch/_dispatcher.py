@@ -267,8 +267,8 @@ class Dispatcher:
             self._releases.release(job.id, is_urgent=is_unfinished or job.result_bytes > _LARGE_JOB_BYTES)
         elif is_unfinished:
             self._releases.cancel(job.id)
-            if job.is_acknowledged:  # It may have finished meanwhile, and then keeps its results.
-                self._releases.acknowledge(job.id, _ALL_RESULTS, 0)
+            # It may have finished meanwhile, and then keeps its results.
+            self._releases.acknowledge(job.id, _ALL_RESULTS, 0)
         self._wake()
 
     # Sending
@@ -421,13 +421,12 @@ class Dispatcher:
                 self._ended(job, line["end"])
 
     def _accepted(self, follower: Follower, line: Line) -> None:
-        if line.get("reports"):
-            self.script.accepted()
+        self.script.accepted()
         with self._lock:
             batch, follower.batch = follower.batch, None
             if batch is None:
                 return
-            job = AcceptedJob(line["jobId"], batch, is_acknowledged=bool(line.get("acknowledge")))
+            job = AcceptedJob(line["jobId"], batch)
             self._jobs[job.id] = follower.jobs[job.id] = job
             for attempt in batch.attempts:
                 attempt.job = job.id
@@ -471,8 +470,7 @@ class Dispatcher:
         with self._lock:
             size = line["size"] + restorer.downloaded
             seq = job.received(line["seq"], size)
-            if job.is_acknowledged:
-                self._releases.acknowledge(job.id, seq, size)
+            self._releases.acknowledge(job.id, seq, size)
         if attempt.start():
             attempt.context.run(self._fulfil, attempt, line)
         if line.get("isSlow"):

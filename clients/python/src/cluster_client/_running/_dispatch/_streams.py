@@ -12,7 +12,7 @@ import time
 import uuid
 from collections.abc import Callable
 
-from ..._errors import Refused, Unreachable
+from ..._errors import Unreachable
 from ..._transport._api import ApiClient, Backoff
 from ..._transport._http import Stream
 from ..._transport._releases import JSON, Releases
@@ -104,11 +104,6 @@ class Streams:
         try:
             content = (f'{body[:-1]},"job":{job}}}' if job else body).encode()
             stream = self._api.stream("/api/calls?acknowledge=1", backoff, None, content, headers)
-        except Refused as error:
-            if error.status in (404, 405) and "missing" not in error.body:
-                text = f"{self._api.http.url} has no route /api/calls: upgrade the server, or check the base path"
-                raise Refused(text, error.status, error.body) from None
-            raise
         finally:
             if stream is None:
                 self._releases.put_back(taken)

@@ -100,6 +100,7 @@ class Fleet:
         response = http.request("GET", "/api/workers", seconds=_REQUEST_SECONDS)
         if response.status != 200:
             raise error_of(http.url, response.status, response.body)
+        self._connection.api.check_revision()
         self._connection.guard.check_with_server(self._fields)
         return json.loads(response.body)["workers"]
 

@@ -1,0 +1,60 @@
+//! Clients of another API revision, and programs that state none.
+
+use serde_json::{Value, json};
+use shared::api::API_REVISION;
+
+use crate::support::{Response, TestServer};
+
+async fn submit(server: &TestServer, headers: &[(&str, &str)]) -> Response {
+    let headers = [headers, &[("content-type", "application/json")]].concat();
+    let body = json!({"code": "return 1"}).to_string().into_bytes();
+    let client = &server.client;
+    client.send("POST", "/api/jobs/run", &headers, body).await
+}
+
+#[tokio::test]
+async fn client_of_another_revision_can_read_but_not_submit() {
+    let server = TestServer::start().await;
+    let config = server.client.get("/api/public-config").await.json();
+    assert_eq!(config["apiRevision"], API_REVISION);
+    for (header, revision, older) in [
+        (("api-revision", "1"), 1, "client"),
+        (("user-agent", "cluster-client/0.1.0"), 1, "client"),
+        (("api-revision", "1000"), 1000, "server"),
+    ] {
+        let response = submit(&server, &[header]).await;
+        assert_eq!(response.status, 400);
+        assert_eq!(
+            response.json()["error"],
+            format!(
+                "The server has API revision {API_REVISION}, and this client has revision {revision}. Upgrade the \
+                 {older}, so that both are of the same release."
+            )
+        );
+        let listed = server.client.get_with("/api/jobs", &[header]).await;
+        assert_eq!(listed.json()["jobs"], json!([]));
+    }
+    let unreadable = submit(&server, &[("api-revision", "two")]).await;
+    assert!(unreadable.text.contains("must be a number"));
+}
+
+#[tokio::test]
+async fn program_without_a_revision_is_served_and_gets_a_note_if_it_resembles_a_client() {
+    let server = TestServer::start().await;
+    let (own, key) = (API_REVISION.to_string(), "0f".repeat(16));
+    let (ureq, node) = (("user-agent", "ureq/3.5.0"), ("user-agent", "node"));
+    for (headers, has_note) in [
+        (&[("user-agent", "curl/8.5.0")][..], false),
+        (&[node], false),
+        (&[ureq, ("api-revision", &own)], false),
+        (&[ureq], true),
+        (&[node, ("idempotency-key", &key)], true),
+    ] {
+        let response = submit(&server, headers).await;
+        assert_eq!(response.status, 201, "{headers:?}");
+        match response.json()["note"].take() {
+            Value::String(note) => assert!(has_note && note.contains("revision 1"), "{note}"),
+            other => assert!(!has_note, "{headers:?}: {other}"),
+        }
+    }
+}
