@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use build_pages::{BuildError, python_client_modules};
 
 /// Source paths of the pages, relative to the repository.
-const SOURCES: [&str; 15] = [
+const SOURCES: [&str; 16] = [
     "Cargo.lock",
     "Cargo.toml",
     "client-wasm",
@@ -23,6 +23,7 @@ const SOURCES: [&str; 15] = [
     "worker-wasm/sandbox",
     "worker-wasm/src",
     "worker-wasm/unpacker",
+    "crates/api",
     "crates/build-pages",
     "crates/third-party",
     "crates/page-builder",

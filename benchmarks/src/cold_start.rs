@@ -7,7 +7,8 @@ use std::process::Command;
 use std::time::Instant;
 
 use anyhow::{Result, ensure};
-use shared::api::{Language, RunRequest};
+use http_api::RunRequest;
+use shared::language::Language;
 use testkit::artifacts::{python_client_directory, target_dir, venv_program};
 
 use crate::browser::{Cluster, JOB_LIMIT};

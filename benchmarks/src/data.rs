@@ -9,8 +9,8 @@ use std::io::Write;
 use std::path::Path;
 
 use anyhow::Result;
+use http_api::{DataFormat, RunRequest};
 use sdk::{Client, ReadOptions};
-use shared::api::{DataFormat, RunRequest};
 
 use crate::browser::Cluster;
 use crate::report::Figure;
@@ -50,7 +50,7 @@ pub(crate) fn client(base: &str) -> Result<Client> {
 pub(crate) fn submit(client: &Client, request: &RunRequest) -> Result<String> {
     let mut key = [0; 16];
     getrandom::fill(&mut key)?;
-    let key = shared::mnemonic::to_base64url(&key);
+    let key = setup::mnemonic::to_base64url(&key);
     match client.run(request, &key)? {
         sdk::Submission::Accepted(job) => Ok(job.job_id.to_string()),
         sdk::Submission::Missing(hashes) => anyhow::bail!("the server has no {hashes:?}"),

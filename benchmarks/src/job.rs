@@ -1,8 +1,8 @@
 //! The jobs that the benchmarks run.
 
 use anyhow::{Result, ensure};
+use http_api::{ReducerView, RunJsRequest};
 use serde_json::{Value, json};
-use shared::api::{ReducerView, RunJsRequest};
 use shared::plan::{Plan, Sharding};
 use shared::reduce::Parameter;
 

@@ -6,9 +6,10 @@ use std::fs;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
+use http_api::{Args, RunRequest};
 use sdk::Client;
 use serde_json::{Value, json};
-use shared::api::{Args, Language, RunRequest};
+use shared::language::Language;
 use tempfile::TempDir;
 use testkit::artifacts::root;
 use testkit::{Browser, BrowserKind, ServerProcess, WorkerTab};

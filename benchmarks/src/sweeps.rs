@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
-use shared::api::ReducerView;
+use http_api::ReducerView;
 use shared::plan::Sharding;
 use shared::reduce::Parameter;
 use testkit::artifacts::program;

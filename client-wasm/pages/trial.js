@@ -95,7 +95,7 @@ const filesOf = async ({ language = 'javascript', program, files = {} }, key) =>
   return [...runtime, ...await storedFiles({ ...files, ...(program && { ':program': program }) }, key)];
 };
 
-// The command fields are the second line of a compiled program's code (`shared/src/job/command.rs`).
+// The command fields are the second line of a compiled program's code (`crates/api/src/validation/command.rs`).
 const codeOfCompiled = (/** @type {any} */ { language, argv, argv0, stdin, env, okExit, collect }) =>
   (language === 'wasm' ? `\n${JSON.stringify({ argv, argv0, stdin, env, okExit, collect: collect && [collect].flat() })}` : '');
 

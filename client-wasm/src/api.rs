@@ -4,9 +4,9 @@ mod bytes;
 mod call;
 mod data;
 
+use http_api::{AuthCheck, InviteCreated, InviteRequest, JobList, Members, SessionList};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use shared::api::{AuthCheck, InviteCreated, InviteRequest, JobList, Members, SessionList};
 use shared::ids::JobId;
 use wasm_bindgen::JsCast;
 use web_sys::{Blob, Response};

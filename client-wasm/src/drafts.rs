@@ -1,7 +1,7 @@
 //! Loading and saving of the forms. "New job" and each job's copy keep their own contents for as long as the tab lives.
 
+use http_api::DataFormat;
 use leptos::prelude::*;
-use shared::api::DataFormat;
 use shared::ids::JobId;
 
 use crate::api::{self, CallError, Submission};

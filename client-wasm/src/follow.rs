@@ -6,10 +6,10 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
+use http_api::sse::{Message, Parser};
+use http_api::{CHANGE_EVENT, Members, SNAPSHOT_EVENT};
 use leptos::prelude::set_timeout_with_handle;
-use shared::api::{CHANGE_EVENT, Members, SNAPSHOT_EVENT};
 use shared::ids::JobId;
-use shared::sse::{Message, Parser};
 
 use crate::api::{self, Bytes, CallError, Caller};
 use crate::backoff::Backoff;

@@ -1,7 +1,7 @@
 //! Formatting of numbers, durations, rates and sizes.
 
-use shared::api::JsNumber;
-pub use shared::byte_size::bytes;
+use http_api::JsNumber;
+pub use http_api::byte_size::bytes;
 pub use shared::digits::grouped;
 
 const SECOND: u64 = 1_000;

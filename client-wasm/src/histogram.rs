@@ -1,6 +1,6 @@
 //! The bins of a histogram, each with the range that it counts.
 
-use shared::api::{AggregateValue, AggregateView, JsNumber, ReducedResult};
+use http_api::{AggregateValue, AggregateView, JsNumber, ReducedResult};
 use shared::reduce::Parameter;
 
 use crate::format::{number, undirected};

@@ -2,8 +2,8 @@
 
 use std::net::Ipv4Addr;
 
+use http_api::{InviteCreated, InviteState, NetworkLinks};
 use serde::{Deserialize, Serialize};
-use shared::api::{InviteCreated, InviteState, NetworkLinks};
 use shared::time::UnixMillis;
 
 use crate::format::{clock, counted};

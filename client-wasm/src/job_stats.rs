@@ -1,6 +1,6 @@
 //! Progress, rate and timing figures of a job.
 
-use shared::api::{JobCondition, ShardCounts};
+use http_api::{JobCondition, ShardCounts};
 use shared::time::UnixMillis;
 
 use crate::format;
@@ -109,8 +109,8 @@ fn took(times: Option<(u64, u64)>) -> String {
 
 #[cfg(test)]
 mod tests {
+    use http_api::Members;
     use serde_json::{Value, json};
-    use shared::api::Members;
 
     use super::*;
     use crate::state::{Event, JobEvent, State};

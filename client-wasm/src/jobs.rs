@@ -3,7 +3,7 @@
 #[cfg(test)]
 mod tests;
 
-use shared::api::{
+use http_api::{
     ControlState, JobCondition, JobList, JobOutcome, JobState, ReducerView, RunJsTask,
     ScriptReport, SessionList, SessionStatus, TaskView, WaitReason,
 };

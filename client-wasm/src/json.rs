@@ -5,8 +5,8 @@
 use std::iter::Peekable;
 use std::str::Chars;
 
+use http_api::AggregateObject;
 use serde_json::value::RawValue;
-use shared::api::AggregateObject;
 
 use crate::format::is_direction_control;
 

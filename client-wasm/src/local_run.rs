@@ -1,9 +1,9 @@
 //! Trial runs of a program in this tab's sandbox.
 
+use http_api::{RunEnvelope, time_zone};
 use serde::Serialize;
-use shared::api::{RunEnvelope, without_sandbox_frames};
 use shared::ids::JobId;
-use shared::time_zone;
+use shared::stack_trace::without_sandbox_frames;
 use wasm_bindgen::JsValue;
 
 use crate::api::{self, CallError};

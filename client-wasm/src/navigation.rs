@@ -1,8 +1,8 @@
 //! Sign-in, navigation, and the choice of the job to track.
 
+use http_api::AuthCheck;
 use leptos::prelude::{GetUntracked, Set};
 use leptos::task::spawn_local;
-use shared::api::AuthCheck;
 use shared::ids::JobId;
 
 use crate::api::{self, CallError};

@@ -2,8 +2,8 @@
 
 use std::cmp::Ordering;
 
+use http_api::{AggregateObject, ResultLine, is_same_note_kind};
 use serde_json::value::RawValue;
-use shared::api::{AggregateObject, ResultLine, is_same_note_kind};
 use shared::ids::Digest32;
 
 use crate::format::{counted, grouped};

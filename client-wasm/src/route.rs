@@ -3,7 +3,7 @@
 use std::fmt;
 use std::str::FromStr;
 
-use shared::api::KeyRole;
+use http_api::KeyRole;
 use shared::ids::{ClientSessionId, JobId};
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use shared::api::{JobShards, ShardError, ShardFailure, ShardStatistics};
+use http_api::{JobShards, ShardError, ShardFailure, ShardStatistics};
 use shared::ids::WorkerId;
 
 use crate::chart::Cells;

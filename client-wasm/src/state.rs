@@ -5,7 +5,7 @@ mod outcome;
 
 use std::fmt;
 
-use shared::api::KeyRole;
+use http_api::KeyRole;
 use shared::ids::JobId;
 use shared::time::UnixMillis;
 
@@ -159,8 +159,8 @@ impl State {
 
 #[cfg(test)]
 mod tests {
+    use http_api::Members;
     use serde_json::json;
-    use shared::api::Members;
 
     use super::*;
 

@@ -1,6 +1,6 @@
 //! Messages for the status and errors of a job.
 
-use shared::api::{
+use http_api::{
     CallCounts, Checked, ControlState, JobCondition, JobOutcome, JobStatus, RunEnvelope,
     SessionStatus, ShardCounts, ShardFailure, WaitReason,
 };
@@ -324,8 +324,8 @@ pub fn run_facts(run: &RunEnvelope) -> String {
 
 #[cfg(test)]
 mod tests {
+    use http_api::{JsNumber, Members, WrongResults};
     use serde_json::json;
-    use shared::api::{JsNumber, Members, WrongResults};
     use shared::time::UnixMillis;
 
     use super::*;

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use http_api::{AggregateObject, ResultLine};
 use serde_json::value::RawValue;
-use shared::api::{AggregateObject, ResultLine};
 
 use crate::chart::Cells;
 use crate::format;

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use http_api::{ColumnType, DataFormat, DatasetView};
 use serde_json::value::RawValue;
-use shared::api::{ColumnType, DataFormat, DatasetView};
 
 use crate::format;
 use crate::json;

@@ -4,7 +4,7 @@
 
 use std::fmt::Write;
 
-use shared::api::{Span, SpanKind, Timeline, TimelineDevice};
+use http_api::{Span, SpanKind, Timeline, TimelineDevice};
 
 use crate::format;
 

@@ -1,6 +1,6 @@
 //! The aggregate of a job's shards, formatted for display.
 
-use shared::api::{AggregateValue, AggregateView, JsNumber, ReducedResult};
+use http_api::{AggregateValue, AggregateView, JsNumber, ReducedResult};
 
 use crate::format::number;
 use crate::headline::Figure;

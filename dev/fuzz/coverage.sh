@@ -14,7 +14,7 @@ case " $* " in
 esac
 
 case "$CARGO_PKG_NAME" in
-shared | datasets | cluster-server)
+shared | http-api | setup | datasets | cluster-server)
     exec "$@" $edges -Cllvm-args=-sanitizer-coverage-trace-compares ;;
 fuzz | base64 | bip39 | calamine | flate2 | http | ipnet | miniz_oxide | postcard | quick-xml | serde_json | zip | zlib-rs)
     exec "$@" $edges ;;

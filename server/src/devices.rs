@@ -5,7 +5,7 @@ use std::collections::{HashMap, HashSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use shared::api::DeviceSummary;
+use http_api::DeviceSummary;
 use shared::browser::Browser;
 use shared::caption::DeviceName;
 use shared::cores::{CoreLimit, CoreUse};

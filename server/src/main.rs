@@ -12,7 +12,7 @@ use server::config::{
 };
 use server::secrets::{self, ServerSecrets};
 use server::{Banner, Ended, Server, health_check, logging, stop_requests};
-use shared::secrets::Secrets;
+use setup::secrets::Secrets;
 use store::migration;
 use store::postgres::drain;
 use store::sqlite::backup;

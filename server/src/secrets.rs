@@ -7,8 +7,8 @@ pub(crate) mod signing_key;
 use std::io::{Error, ErrorKind};
 use std::path::{Path, PathBuf};
 
-use shared::env_file;
-use shared::secrets::{CLIENT_KEY, INVITE_SECRET, PRIVATE_KEY, PUBLIC_KEY, Secrets};
+use setup::env_file;
+use setup::secrets::{CLIENT_KEY, INVITE_SECRET, PRIVATE_KEY, PUBLIC_KEY, Secrets};
 use store::data_dir::{DataDir, DataDirError};
 use store::random;
 

@@ -22,7 +22,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use sdk::supervision::CertificateFile;
-use shared::secrets::Secrets;
+use setup::secrets::Secrets;
 use tokio::net::TcpListener;
 use tokio::task::{JoinHandle, JoinSet};
 use tokio_util::sync::CancellationToken;

@@ -126,7 +126,7 @@ impl From<Browser> for String {
 }
 
 /// The type of the error of a run or a load that has exceeded its time limit.
-pub(crate) const TIMEOUT_KIND: &str = "Timeout";
+pub const TIMEOUT_KIND: &str = "Timeout";
 
 /// Whether the one-line summary of an error is that of a timeout, which tells of a device's speed and not of its browser's
 /// age.

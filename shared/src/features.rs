@@ -38,6 +38,18 @@ impl Feature {
     ];
 }
 
+crate::variant_names!(
+    Feature,
+    "simd, relaxed-simd, exceptions, tail-calls, gc, memory64, multi-memory",
+    Simd = "simd",
+    RelaxedSimd = "relaxed-simd",
+    Exceptions = "exceptions",
+    TailCalls = "tail-calls",
+    Gc = "gc",
+    Memory64 = "memory64",
+    MultiMemory = "multi-memory"
+);
+
 /// A bit set of the properties that a job can require of a device: WebAssembly features, a GPU, and being a different
 /// machine from the server. A device's set also has a bit for each language that it cannot run, and the facts behind its
 /// [handicaps](crate::handicap).

@@ -2,7 +2,7 @@
 //!
 //! This module covers reducer parameters, folding, merging, state size limits and the displayed aggregate.
 //! The store keeps the rows of `collect` (a state only counts their bytes), the scheduler decides which
-//! results are folded, and `api` has the HTTP bodies.
+//! results are folded, and `http_api` has the HTTP bodies.
 //!
 //! Each reducer is one file that implements `rule`, a name in `list`, and a row in `docs/REDUCERS.md`, which
 //! a test requires and recomputes.
@@ -15,8 +15,6 @@ mod best;
 mod collect;
 mod count;
 mod dispatch;
-#[cfg(test)]
-mod documented;
 mod error;
 mod exact_sum;
 mod extreme;

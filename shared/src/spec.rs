@@ -1,5 +1,4 @@
-//! The parts of an accepted job. `task` and `api` build on them, and `job` validates requests into them and
-//! re-exports them.
+//! The parts of an accepted job. `task` builds on them, and `job` exports them.
 
 pub(crate) mod access;
 pub(crate) mod adjust;

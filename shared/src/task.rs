@@ -4,7 +4,7 @@
 //!
 //! - a last variant in [`JobSpec`] (stored), [`Task`] (signed and sent) and [`RunKind`]; the compiler then
 //!   lists the missing match arms, most of them in this file;
-//! - a request parser (`job::request`), a route, and a view for clients (`api::TaskView`);
+//! - a request parser (`http_api::validation`), a route, and a view for clients (`http_api::TaskView`);
 //! - an implementation: [`RunKind::computed`] if it is instant, otherwise an executor in the worker.
 //!
 //! A worker that does not know a kind rejects the whole batch, and the job goes to other workers.

@@ -8,9 +8,9 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
+use http_api::{Args, ResultsEnd, RunRequest};
 use sdk::{Client, PollOptions};
 use serde_json::json;
-use shared::api::{Args, ResultsEnd, RunRequest};
 
 use super::{client, dataset, submit};
 use crate::browser::{Cluster, JOB_LIMIT};

@@ -1,7 +1,7 @@
 //! Bytes sent to workers in addition to their items.
 
 use anyhow::{Result, ensure};
-use shared::api::RunRequest;
+use http_api::RunRequest;
 use testkit::native_worker::trivial_kernel;
 
 use super::{ITEM_BYTES, client, dataset, submit, write_items};

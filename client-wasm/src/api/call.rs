@@ -2,9 +2,9 @@
 
 use std::cell::Cell;
 
+use http_api::size_remedy;
 use js_sys::{Date, Error, Object, Reflect};
 use serde::de::DeserializeOwned;
-use shared::api::size_remedy;
 use shared::time::UnixMillis;
 use wasm_bindgen::{JsCast, JsValue};
 use wasm_bindgen_futures::JsFuture;

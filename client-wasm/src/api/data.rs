@@ -1,6 +1,6 @@
 //! File uploads and result downloads.
 
-use shared::api::{
+use http_api::{
     DatasetItems, DatasetView, FilePieces, FileStored, PIECES_CONTENT_TYPE, UploadLimits,
 };
 use shared::ids::JobId;

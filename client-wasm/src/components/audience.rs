@@ -1,7 +1,7 @@
 //! The form fields for a job's group, visibility, verifiers and purpose.
 
+use http_api::GroupList;
 use leptos::prelude::*;
-use shared::api::GroupList;
 
 use crate::api::Submission;
 use crate::components::elements::el;

@@ -3,8 +3,8 @@
 use std::cell::Cell;
 use std::sync::Arc;
 
+use http_api::LogLine;
 use leptos::prelude::*;
-use shared::api::LogLine;
 use shared::ids::JobId;
 
 use crate::api::{self, CallError};

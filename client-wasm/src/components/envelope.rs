@@ -1,7 +1,7 @@
 //! The view of a run's result: return value, console output and error.
 
+use http_api::RunEnvelope;
 use leptos::prelude::*;
-use shared::api::RunEnvelope;
 
 use crate::components::elements::{card, el};
 use crate::components::figures::{figures, sized};

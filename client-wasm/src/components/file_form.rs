@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 
+use http_api::RunEnvelope;
 use leptos::ev::{DragEvent, SubmitEvent};
 use leptos::prelude::*;
 use leptos::task::spawn_local;
-use shared::api::{Language, RunEnvelope};
+use shared::language::Language;
 
 use crate::api::Submission;
 use crate::browser;

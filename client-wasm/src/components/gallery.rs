@@ -4,7 +4,7 @@ use leptos::prelude::*;
 use leptos::task::spawn_local;
 use serde::Deserialize;
 use serde_json::value::RawValue;
-use shared::api::Language;
+use shared::language::Language;
 
 use crate::api::CallError;
 use crate::components::elements::{Element, alert, el};

@@ -2,9 +2,9 @@
 //!
 //! The row keeps its height whatever it contains, so the content below it does not move.
 
+use http_api::KeyRole;
 use leptos::prelude::*;
 use leptos::task::spawn_local;
-use shared::api::KeyRole;
 
 use crate::api::{self, CallError};
 use crate::browser::{self, UNSAVED};

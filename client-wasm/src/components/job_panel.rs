@@ -1,7 +1,7 @@
 //! The answer and the progress of the current job. Its tables and charts follow in sections of their own.
 
+use http_api::{JobOutcome, JobStatus, ShardCounts};
 use leptos::prelude::*;
-use shared::api::{JobOutcome, JobStatus, ShardCounts};
 use shared::group::GroupName;
 use shared::time::UnixMillis;
 

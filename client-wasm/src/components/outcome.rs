@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
+use http_api::JobOutcome;
 use leptos::prelude::*;
-use shared::api::JobOutcome;
 
 use crate::components::elements::{Element, el, scrolling};
 use crate::components::envelope::{Position, collected_view, run_view};

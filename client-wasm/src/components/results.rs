@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
+use http_api::{ResultLine, ShardCounts};
 use leptos::prelude::*;
-use shared::api::{ResultLine, ShardCounts};
 use shared::ids::JobId;
 
 use crate::api::{self, CallError};

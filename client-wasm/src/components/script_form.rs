@@ -3,7 +3,7 @@
 use leptos::ev::{KeyboardEvent, SubmitEvent};
 use leptos::prelude::*;
 use leptos::task::spawn_local;
-use shared::api::Language;
+use shared::language::Language;
 
 use crate::api::Submission;
 use crate::browser;

@@ -2,7 +2,7 @@
 
 use leptos::prelude::*;
 use leptos::task::spawn_local;
-use shared::api::Language;
+use shared::language::Language;
 
 use crate::api::{self, Submission};
 use crate::browser;

@@ -2,9 +2,9 @@
 
 mod plot;
 
+use http_api::{Timeline, TimelineDevice};
 use leptos::prelude::*;
 use leptos::task::spawn_local;
-use shared::api::{Timeline, TimelineDevice};
 
 use crate::api;
 use crate::browser;

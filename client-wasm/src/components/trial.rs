@@ -1,7 +1,8 @@
 //! The trial run of the script form's first shard in this tab.
 
+use http_api::{RunEnvelope, WorkerList};
 use leptos::prelude::*;
-use shared::api::{Language, RunEnvelope, WorkerList};
+use shared::language::Language;
 
 use crate::advice::advice;
 use crate::api;

@@ -1,6 +1,6 @@
 //! The tables of devices that are not connected: members that are away, refused browsers and banned devices.
 
-use shared::api::{AwayDevice, BannedWorker, IsoTime, Refusal, WorkerList};
+use http_api::{AwayDevice, BannedWorker, IsoTime, Refusal, WorkerList};
 
 use super::row::{Action, Row, age, by_admin, device_row, hint, or_dash, piece, plain};
 use crate::format::{duration, grouped};

@@ -1,6 +1,6 @@
 //! The table of nodes, which is empty unless several servers can share the database.
 
-use shared::api::{IsoTime, NodeList, NodeRow};
+use http_api::{IsoTime, NodeList, NodeRow};
 
 use super::row::{Row, age, piece, plain, state};
 use crate::format::grouped;

@@ -1,6 +1,6 @@
 //! A table row as plain data, which can be compared with the one on the screen.
 
-use shared::api::IsoTime;
+use http_api::IsoTime;
 use shared::caption::{DeviceName, KeyName};
 use shared::ids::{JobId, WorkerId};
 

@@ -1,7 +1,7 @@
 //! Tests of the rows for given responses.
 
+use http_api::{IsoTime, WorkerRow};
 use serde_json::{from_value, json};
-use shared::api::{IsoTime, WorkerRow};
 use shared::handicap::Handicap;
 use shared::wire::DeviceFacts;
 

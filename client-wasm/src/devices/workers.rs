@@ -1,6 +1,6 @@
 //! The table of workers, which joins their statistics with the list of connected ones.
 
-use shared::api::{
+use http_api::{
     Capabilities, ClusterMetrics, DeviceHandicap, JobMetrics, TaskBrief, WorkerCondition,
     WorkerList, WorkerMetrics, WorkerPresence, WorkerRow,
 };

@@ -1,6 +1,6 @@
 //! A job's audience: the devices that run and check it, the keys that see it, and the purpose that volunteers read.
 
-use shared::api::RunRequest;
+use http_api::RunRequest;
 use shared::caption::JobPurpose;
 
 use super::draft::Draft;

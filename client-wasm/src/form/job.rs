@@ -1,7 +1,9 @@
 //! Conversion of a draft into a job request.
 
-use shared::api::{Args, Language, ReducerView, RedundancyName, RunRequest};
-use shared::job::{OnShardError, Operands, Priority, typed_integer};
+use http_api::validation::typed_integer;
+use http_api::{Args, ReducerView, RedundancyName, RunRequest};
+use shared::job::{OnShardError, Operands, Priority};
+use shared::language::Language;
 use shared::limits::{MAX_ADD_OPERAND, MAX_SAFE_INTEGER};
 use shared::plan::{RandomMode, Sharding};
 use shared::reduce::Parameter;
@@ -321,9 +323,10 @@ impl Draft {
 
     /// Parses one histogram parameter. The server checks that the parameters are consistent.
     fn bound(&self, field: Field) -> Result<Parameter, FieldError> {
-        serde_json::from_str(self.typed(field))
+        serde_json::from_str::<f64>(self.typed(field))
             .ok()
-            .filter(|bound| matches!(bound, Parameter::Number(_)))
+            .and_then(|bound| bound.try_into().ok())
+            .map(Parameter::Number)
             .ok_or_else(|| FieldError::new(field, "A number is needed, such as 10 or -0.5."))
     }
 

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use http_api::{Requires, RunRequest};
 use serde::{Deserialize, Serialize};
 use serde_json::value::{RawValue, to_raw_value};
-use shared::api::{Requires, RunRequest};
 
 use super::command::COMMAND_FIELDS;
 use super::draft::Draft;

@@ -1,7 +1,7 @@
 //! Tests of the rows for given responses.
 
+use http_api::IsoTime;
 use serde_json::{Value, from_str, json};
-use shared::api::IsoTime;
 use shared::ids::ClientSessionId;
 
 use super::*;

@@ -5,11 +5,8 @@ mod table;
 
 use std::sync::Arc;
 
+use http_api::{ClusterMetrics, IsoTime, NodeList, WorkerList};
 use leptos::prelude::*;
-use shared::api::{ClusterMetrics, IsoTime, NodeList, WorkerList};
-
-use admin::Admin;
-use table::Table;
 
 use crate::browser;
 use crate::components::elements::{Element, alert, el, link};
@@ -18,6 +15,8 @@ use crate::components::polled::{OFTEN, Polled, REGULARLY};
 use crate::devices::{Row, absent, nodes, workers};
 use crate::format::counted;
 use crate::route::Route;
+use admin::Admin;
+use table::Table;
 
 pub(crate) fn sections() -> Element {
     let metrics = Polled::<ClusterMetrics>::new("api/metrics/cluster?limit=500".into(), || OFTEN);

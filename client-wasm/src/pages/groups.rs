@@ -1,8 +1,8 @@
 //! The "Groups" view: each device group, with its connected devices.
 
+use http_api::{GroupList, GroupRow};
 use leptos::prelude::*;
 use serde::Deserialize;
-use shared::api::{GroupList, GroupRow};
 use shared::group::GroupName;
 
 use crate::browser;

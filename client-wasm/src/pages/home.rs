@@ -1,8 +1,8 @@
 //! The "Home" view: the cluster's totals and its latest jobs.
 
+use http_api::{Activity, ClusterMetrics, KeyRole, StorageMetrics};
 use leptos::prelude::*;
 use leptos::task::spawn_local;
-use shared::api::{Activity, ClusterMetrics, KeyRole, StorageMetrics};
 
 use super::invites;
 use crate::api;

@@ -4,9 +4,9 @@ mod card;
 mod requests;
 pub(super) mod room;
 
+use http_api::{InviteList, InviteRequest, InviteRow, InviteState};
 use leptos::prelude::*;
 use leptos::task::spawn_local;
-use shared::api::{InviteList, InviteRequest, InviteRow, InviteState};
 use shared::group::GroupName;
 
 use requests::Renews;

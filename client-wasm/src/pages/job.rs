@@ -3,11 +3,9 @@
 mod shards;
 mod sweep;
 
+use http_api::JobShards;
 use leptos::prelude::*;
-use shared::api::JobShards;
 use shared::ids::JobId;
-
-use shards::Shards;
 
 use crate::browser;
 use crate::components::console::console;
@@ -20,6 +18,7 @@ use crate::components::results::{all_results, selected_results};
 use crate::components::timeline;
 use crate::state::{Event, FollowedJob, JobEvent, Outcome};
 use crate::store::Store;
+use shards::Shards;
 
 pub(super) fn page(id: JobId) -> AnyView {
     let store = expect_context::<Store>();

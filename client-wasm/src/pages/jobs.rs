@@ -1,9 +1,9 @@
 //! The "Jobs" view: a paginated list of jobs and scripts, with filters, search, and actions on the selected ones.
 
+use http_api::KeyRole;
 use leptos::prelude::*;
 use leptos::task::spawn_local;
 use serde::de::IgnoredAny;
-use shared::api::KeyRole;
 
 use crate::api;
 use crate::browser;

@@ -1,9 +1,9 @@
 //! The "Keys" view: creating, listing and revoking API keys, with their slots and storage quotas.
 
+use http_api::{Connection, KeyList, KeyRequest, KeyRow};
 use leptos::prelude::*;
 use leptos::task::spawn_local;
 use serde::Deserialize;
-use shared::api::{Connection, KeyList, KeyRequest, KeyRow};
 
 use crate::api;
 use crate::browser;

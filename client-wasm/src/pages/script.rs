@@ -1,10 +1,10 @@
 //! The page of a client's script: its calls by function, their exceptions, and its timeline.
 
+use http_api::{CallCounts, CallException, FunctionCalls, JobCondition, SessionStatus};
 use leptos::prelude::*;
 use leptos::task::spawn_local;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
-use shared::api::{CallCounts, CallException, FunctionCalls, JobCondition, SessionStatus};
 use shared::ids::ClientSessionId;
 
 use crate::api;
@@ -19,7 +19,7 @@ use crate::store::Store;
 
 const COLUMNS: [&str; 5] = ["Function", "Submitted", "Running", "Done", "Raised"];
 
-/// The fields of [`shared::api::SessionView`] that are shown. Its `flatten` would add a second deserialiser to the page.
+/// The fields of [`http_api::SessionView`] that are shown. Its `flatten` would add a second deserialiser to the page.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct Script {

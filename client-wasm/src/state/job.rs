@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use shared::api::{
+use http_api::throughput::{Estimate, PARTS, Throughput};
+use http_api::{
     ControlState, JobCondition, JobState, JobStatus, Members, ReducedResult, ResultLine, RunJsTask,
     ShardCounts, TaskView, WaitReason, unit_name,
 };
 use shared::ids::JobId;
-use shared::throughput::{Estimate, PARTS, Throughput};
 use shared::time::{Millis, UnixMillis};
 
 use super::Outcome;

@@ -2,9 +2,9 @@
 //!
 //! A collected result can be a gigabyte. Only its first rows are parsed, from a response that may be cut anywhere.
 
+use http_api::{ItemsResult, JobState, ReducedResult, RunEnvelope, TaskView};
 use serde::Deserializer;
 use serde::de::{DeserializeSeed, Error, IgnoredAny, MapAccess, SeqAccess, Visitor};
-use shared::api::{ItemsResult, JobState, ReducedResult, RunEnvelope, TaskView};
 
 pub const MAX_ROWS: usize = 100;
 

@@ -5,7 +5,7 @@
 use std::convert::Infallible;
 
 use clap::Arg;
-use shared::job::typed_integer;
+use http_api::validation::typed_integer;
 
 use crate::terminal::failure::Failure;
 use crate::terminal::output;

@@ -1,7 +1,7 @@
 //! The scripts of the Python and JavaScript clients, for the commands that list, cancel or explain jobs.
 
+use http_api::{CallCounts, ScriptReport, SessionView};
 use sdk::{CallError, Client};
-use shared::api::{CallCounts, ScriptReport, SessionView};
 use shared::ids::ClientSessionId;
 
 use crate::listing::{aligned, time_left_cell};

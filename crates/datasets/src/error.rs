@@ -2,8 +2,8 @@
 
 use std::io;
 
+use http_api::{ColumnType, DataFormat};
 use parquet::errors::ParquetError;
-use shared::api::{ColumnType, DataFormat};
 
 /// Maximum number of characters that a message quotes from the file.
 const EXCERPT_CHARS: usize = 40;

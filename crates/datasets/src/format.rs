@@ -3,7 +3,7 @@
 use std::fs::File;
 
 use encoding_rs::Encoding;
-use shared::api::DataFormat;
+use http_api::DataFormat;
 
 use crate::error::DatasetError;
 use crate::json::{Layout, is_value};

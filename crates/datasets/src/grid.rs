@@ -4,7 +4,7 @@ mod list;
 mod logarithmic;
 mod values;
 
-use shared::api::{Column, DataFormat, DatasetSummary};
+use http_api::{Column, DataFormat, DatasetSummary};
 
 pub use list::{may_be_version, text_note, typed_value};
 

@@ -3,8 +3,8 @@
 use std::fs::File;
 use std::io;
 
+use http_api::{DataFormat, DatasetSummary, long_integer};
 use serde_json::value::RawValue;
-use shared::api::{DataFormat, DatasetSummary, long_integer};
 
 use crate::error::DatasetError;
 

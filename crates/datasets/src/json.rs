@@ -6,8 +6,8 @@
 use std::fs::File;
 
 use encoding_rs::Encoding;
+use http_api::DataFormat;
 use serde::de::IgnoredAny;
-use shared::api::DataFormat;
 
 use crate::error::{DatasetError, excerpt};
 use crate::items::Items;

@@ -23,7 +23,7 @@ mod text;
 
 use std::fs::File;
 
-use shared::api::{DataFormat, DatasetSummary};
+use http_api::{DataFormat, DatasetSummary};
 
 pub use error::DatasetError;
 pub use grid::{may_be_version, text_note, typed_value};

@@ -3,7 +3,7 @@
 use std::str::FromStr;
 
 use encoding_rs::Encoding;
-use shared::api::{ColumnType, DataFormat};
+use http_api::{ColumnType, DataFormat};
 
 use crate::error::DatasetError;
 
@@ -239,7 +239,7 @@ fn delimiter(value: &str) -> Result<char, DatasetError> {
 }
 
 fn encoding(value: &str) -> Result<&'static Encoding, DatasetError> {
-    shared::encoding::named(value).ok_or_else(|| {
+    http_api::encoding::named(value).ok_or_else(|| {
         invalid_value(
             "encoding",
             value,

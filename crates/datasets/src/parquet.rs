@@ -16,7 +16,7 @@ mod writers;
 use std::fs::File;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-use shared::api::{DataFormat, DatasetSummary};
+use http_api::{DataFormat, DatasetSummary};
 
 use crate::error::DatasetError;
 use crate::items::Items;

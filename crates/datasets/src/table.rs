@@ -21,7 +21,7 @@ mod workbook;
 use std::fs::File;
 
 use encoding_rs::Encoding;
-use shared::api::{Column as ColumnView, ColumnType, DataFormat, DatasetSummary};
+use http_api::{Column as ColumnView, ColumnType, DataFormat, DatasetSummary};
 
 pub(crate) use dialect::Dialect;
 

@@ -6,9 +6,9 @@ use std::io::{self, Seek, Write};
 
 use datasets::{DatasetError, Options, Sink};
 use encoding_rs::{EUC_KR, Encoding, GBK, SHIFT_JIS, WINDOWS_1251, WINDOWS_1252};
+use http_api::{DataFormat, DatasetSummary};
 use proptest::prelude::*;
 use serde_json::value::RawValue;
-use shared::api::{DataFormat, DatasetSummary};
 use zip::ZipWriter;
 use zip::write::SimpleFileOptions;
 

@@ -6,12 +6,12 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
-use shared::api::IsoTime;
-use shared::secrets::{
+use http_api::IsoTime;
+use setup::secrets::{
     CLIENT_KEY, CLIENT_KEY_MNEMONIC, INVITE_SECRET, PRIVATE_KEY, PUBLIC_KEY, Secrets,
 };
+use setup::{env_file, mnemonic};
 use shared::time::UnixMillis;
-use shared::{env_file, mnemonic};
 
 /// The setting that lists rotated keys, each with its expiry time.
 const PREVIOUS_KEYS: &str = "CLIENT_API_KEY_PREVIOUS";
@@ -49,7 +49,7 @@ impl EnvFile {
             bytes => bytes.with_context(|| format!("cannot read {}", path.display()))?,
         };
         let unusable = || format!("{} cannot be used", path.display());
-        let text = shared::encoding::text(&bytes).with_context(unusable)?;
+        let text = http_api::encoding::text(&bytes).with_context(unusable)?;
         env_file::parse(&text).with_context(unusable)?;
         Ok(Self { text })
     }

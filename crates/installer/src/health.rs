@@ -10,10 +10,10 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
+use http_api::Connection;
 use sdk::Reply;
 use serde::de::{DeserializeOwned, IgnoredAny};
-use shared::api::Connection;
-use shared::secrets::PUBLIC_KEY;
+use setup::secrets::PUBLIC_KEY;
 
 use crate::env_file::EnvFile;
 

@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
-use shared::secrets::INVITE_SECRET;
+use setup::secrets::INVITE_SECRET;
 
 use crate::changes::Changes;
 use crate::data::Data;

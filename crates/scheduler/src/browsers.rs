@@ -9,7 +9,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use shared::api::ItemError;
+use http_api::ItemError;
 use shared::browser::{Browser, Incompatibility};
 use shared::ellipsis;
 use shared::ids::WorkerId;

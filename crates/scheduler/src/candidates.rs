@@ -29,8 +29,8 @@ impl Limits {
         resources: Resources {
             group: None,
             memory_mb: u32::MAX,
-            features: shared::job::FeatureSet::NONE,
-            language: shared::api::Language::Javascript,
+            features: shared::features::FeatureSet::NONE,
+            language: shared::language::Language::Javascript,
         },
         data_left: None,
     };

@@ -28,10 +28,11 @@ mod vote_set;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use http_api::Checked;
 use sha2::{Digest, Sha256};
-use shared::api::{Checked, Language};
 use shared::ids::{AttemptId, WorkerId, WorkerSessionId};
 use shared::job::{CheckRule, KnownResult, Redundancy};
+use shared::language::Language;
 use shared::wire::ShardResult;
 
 use crate::checks::unchecked::{UncheckedQueue, Waited};

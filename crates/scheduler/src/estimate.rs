@@ -9,7 +9,7 @@
 
 use std::collections::BTreeSet;
 
-use shared::api::WrongResults;
+use http_api::WrongResults;
 
 use crate::event::Profile;
 
@@ -79,7 +79,7 @@ fn at_most(found: f64) -> f64 {
 
 #[cfg(test)]
 mod tests {
-    use shared::api::JsNumber;
+    use http_api::JsNumber;
 
     use super::*;
 

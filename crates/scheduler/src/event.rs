@@ -2,11 +2,13 @@
 
 use std::sync::Arc;
 
+use http_api::{Checked, ShardError};
 use range_set_blaze::RangeSetBlaze;
-use shared::api::{Checked, Language, ShardError};
 use shared::browser::{Browser, Incompatibility};
+use shared::features::FeatureSet;
 use shared::ids::{JobId, Nonce, ShardIndex, WorkerId, WorkerSessionId};
-use shared::job::{FeatureSet, KnownResult, Policy, Redundancy};
+use shared::job::{KnownResult, Policy, Redundancy};
+use shared::language::Language;
 use shared::plan::Plan;
 use shared::reduce::{Reducer, ReducerState};
 use shared::time::Millis;

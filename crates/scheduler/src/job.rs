@@ -16,8 +16,8 @@ mod verifiers;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use http_api::Checked;
 use range_set_blaze::RangeSetBlaze;
-use shared::api::Checked;
 use shared::ids::{JobId, WorkerId, WorkerSessionId};
 use shared::job::Policy;
 use shared::plan::Plan;

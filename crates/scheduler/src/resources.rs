@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use shared::api::Language;
+use shared::features::FeatureSet;
 use shared::ids::WorkerSessionId;
-use shared::job::FeatureSet;
+use shared::language::Language;
 
 use crate::group::Group;
 use crate::refusal::Refusal;

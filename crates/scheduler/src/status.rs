@@ -1,7 +1,7 @@
 //! A worker's last reported status: executors, cached files and limits.
 
+use shared::features::FeatureSet;
 use shared::ids::JobId;
-use shared::job::FeatureSet;
 use shared::time::Millis;
 
 use crate::candidates::Limits;

@@ -13,8 +13,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use sha2::{Digest, Sha256};
-use shared::api::Language;
 use shared::ids::WorkerId;
+use shared::language::Language;
 
 use crate::event::Profile;
 

@@ -5,15 +5,15 @@ use std::sync::{Arc, OnceLock};
 use std::thread;
 use std::time::Duration;
 
-use serde::Serialize;
-use serde::de::{DeserializeOwned, IgnoredAny};
-use serde_json::{Value, json};
-use shared::api::{
+use http_api::{
     AuthCheck, ClusterMetrics, Controlled, DeviceNaming, DeviceSelection, DevicesPaused, GroupList,
     InviteCreated, InviteList, InviteRequest, InviteRevoked, JobCreated, JobState, KeyCreated,
     KeyList, KeyRequest, KeyRole, MissingFiles, PackageList, RunJsRequest, RunRequest, SessionList,
     SessionView, Stopped, UploadLimits, WorkerControlled, check_server_revision,
 };
+use serde::Serialize;
+use serde::de::{DeserializeOwned, IgnoredAny};
+use serde_json::{Value, json};
 use shared::ids::ClientSessionId;
 use shared::job::Operands;
 use ureq::http::header::RETRY_AFTER;

@@ -4,9 +4,9 @@ use std::collections::VecDeque;
 use std::io::Read;
 use std::marker::PhantomData;
 
+use http_api::sse::{Message, Parser};
+use http_api::{CHANGE_EVENT, Members, SNAPSHOT_EVENT};
 use serde::de::DeserializeOwned;
-use shared::api::{CHANGE_EVENT, Members, SNAPSHOT_EVENT};
-use shared::sse::{Message, Parser};
 
 /// An iterator over a job's states, without its result: a snapshot first, then one per change. Ends when the job ends
 /// or the stream breaks.

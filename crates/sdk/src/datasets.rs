@@ -3,7 +3,7 @@
 use std::io::Cursor;
 use std::time::Duration;
 
-use shared::api::{DataFormat, DatasetItems, DatasetView, FilePieces, PIECES_CONTENT_TYPE};
+use http_api::{DataFormat, DatasetItems, DatasetView, FilePieces, PIECES_CONTENT_TYPE};
 use shared::ids::Digest32;
 use ureq::http::Method;
 

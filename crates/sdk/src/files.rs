@@ -4,8 +4,8 @@ use std::io::{self, Cursor, Read, Seek, Write};
 
 use flate2::Compression;
 use flate2::write::GzEncoder;
+use http_api::FileStored;
 use sha2::{Digest, Sha256};
-use shared::api::FileStored;
 use shared::ids::Digest32;
 
 use crate::calls::Client;

@@ -7,7 +7,7 @@ use std::ops::Range;
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant, SystemTime};
 
-use shared::api::{API_REVISION, API_REVISION_HEADER};
+use http_api::{API_REVISION, API_REVISION_HEADER};
 use ureq::SendBody;
 use ureq::http::header::{AUTHORIZATION, LOCATION};
 use ureq::http::request::Builder;

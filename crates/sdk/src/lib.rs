@@ -3,7 +3,7 @@
 //! [`Client`] has a method for each route, on top of [`Http`], which handles redirects, proxies ([`Proxy`]) and TLS
 //! ([`tls`]). [`Host`] is a server address, and [`PollOptions`] controls waiting. Nothing here prints.
 //!
-//! Calls return the types of `shared::api`, or [`views`] of them.
+//! Calls return the types of `http_api`, or [`views`] of them.
 
 mod calls;
 mod changes;

@@ -3,7 +3,7 @@
 use std::io::{BufRead, BufReader};
 use std::thread;
 
-use shared::api::LogLine;
+use http_api::LogLine;
 
 use crate::calls::{Client, IDLE_TIMEOUT};
 use crate::error::CallError;

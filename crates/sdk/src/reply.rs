@@ -23,7 +23,7 @@ pub struct Reply {
     pub took: Duration,
 }
 
-/// The fields of an error body ([`shared::api::Problem`]) that every API version has.
+/// The fields of an error body ([`http_api::Problem`]) that every API version has.
 #[derive(Deserialize)]
 struct ProblemFields {
     error: String,

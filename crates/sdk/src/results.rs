@@ -3,8 +3,8 @@
 use std::io::{self, BufRead, BufReader, Read};
 use std::time::Duration;
 
+use http_api::{ResultLine, ResultsEnd, ResultsSummary};
 use serde_json::json;
-use shared::api::{ResultLine, ResultsEnd, ResultsSummary};
 use ureq::http::StatusCode;
 
 use crate::calls::{Client, IDLE_TIMEOUT, StreamHealth};
@@ -34,7 +34,7 @@ pub struct Line<'l> {
 }
 
 impl Client {
-    /// Passes a job's results, in one of [`shared::api::RESULT_FORMATS`], to `take` in chunks. The outer error includes
+    /// Passes a job's results, in one of [`http_api::RESULT_FORMATS`], to `take` in chunks. The outer error includes
     /// a response that was cut off, and the inner one comes from `take`.
     pub fn results(
         &self,

@@ -1,17 +1,17 @@
 //! Views: the fields of a response that a caller shows.
 //!
-//! A type of `shared::api` fails to parse if any part of it is unknown, such as a language, a kind of job or a
+//! A type of `http_api` fails to parse if any part of it is unknown, such as a language, a kind of job or a
 //! WebAssembly feature of a later release. A view skips those parts, so listing and watching also work with a later server.
 
 use std::fmt;
 
-use serde::de::{DeserializeOwned, Error};
-use serde::{Deserialize, Deserializer};
-use serde_json::Value;
-use shared::api::{
+use http_api::{
     BannedWorker, ControlState, DeviceContribution, ExecutionModel, IsoTime, JobCondition,
     JobStatus, NetworkLinks, RunStats, ScriptError, ShardCounts, WorkerActivity, WorkerCondition,
 };
+use serde::de::{DeserializeOwned, Error};
+use serde::{Deserialize, Deserializer};
+use serde_json::Value;
 use shared::group::GroupName;
 use shared::ids::WorkerId;
 
@@ -77,7 +77,7 @@ impl JobView {
 pub struct TaskSummary {
     pub name: Option<String>,
     pub shards: Option<ShardCounts>,
-    pub reducer: Option<shared::api::ReducerView>,
+    pub reducer: Option<http_api::ReducerView>,
     #[serde(rename = "onShardError")]
     pub on_shard_error: Option<shared::job::OnShardError>,
     /// The id of the job's dataset.
@@ -291,9 +291,9 @@ pub struct EventView {
 
 #[cfg(test)]
 mod tests {
+    use http_api::{JobState, WorkerList, WorkerRow};
     use serde::Serialize;
     use serde_json::json;
-    use shared::api::{JobState, WorkerList, WorkerRow};
     use shared::wire::DeviceFacts;
 
     use super::*;

@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use shared::api::DatasetSummary;
+use http_api::DatasetSummary;
 use shared::ids::{DatasetId, Digest32, JobId, ShardIndex};
 use shared::job::{JobSpec, PROGRAM_FILE, WHEELS};
 use shared::time::UnixMillis;

@@ -2,8 +2,8 @@
 //!
 //! The statistics are the object's own fields, as in releases that stored nothing else. Those ignore the other fields.
 
+use http_api::{Checked, ShardError};
 use serde::{Deserialize, Serialize};
-use shared::api::{Checked, ShardError};
 use shared::browser::Incompatibility;
 use shared::ids::JobId;
 

@@ -1,8 +1,8 @@
 //! Jobs: the submitted spec, and the accumulated deltas from the scheduler.
 
+use http_api::{Checked, ShardError, TaskBrief};
 use range_set_blaze::RangeSetBlaze;
 use scheduler::{Delta, Ending, Granted, NodeShards};
-use shared::api::{Checked, ShardError, TaskBrief};
 use shared::browser::Incompatibility;
 use shared::ids::{JobId, ShardIndex};
 use shared::job::JobSpec;

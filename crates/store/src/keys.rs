@@ -1,7 +1,7 @@
 //! Named API keys. `CLIENT_API_KEY` is a setting and is not stored.
 
-use shared::api::KeyRole;
-use shared::mnemonic::ClientKey;
+use http_api::KeyRole;
+use setup::mnemonic::ClientKey;
 use shared::time::UnixMillis;
 
 use crate::error::StoreFuture;

@@ -5,9 +5,9 @@
 
 use std::collections::BTreeMap;
 
+use http_api::ShardError;
 use range_set_blaze::RangeSetBlaze;
 use scheduler::{Claim, Delta, JobEnd};
-use shared::api::ShardError;
 use shared::ids::{JobId, ShardIndex};
 use shared::reduce::ReducerState;
 use shared::wire::ShardResult;

@@ -1,6 +1,6 @@
 //! The bounded list of browsers that the worker page turned away.
 
-use shared::api::{Refusal, RefusalReason};
+use http_api::{Refusal, RefusalReason};
 use shared::browser::Browser;
 use shared::caption::RefusalDetail;
 use shared::group::GroupName;

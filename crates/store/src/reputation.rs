@@ -1,7 +1,7 @@
 //! The reputation of devices whose results were compared with those of others.
 
 use scheduler::Reputation;
-use shared::api::Language;
+use shared::language::Language;
 
 use crate::error::StoreFuture;
 

@@ -1,6 +1,6 @@
 //! Storage of the progress reports that clients send about users' scripts. No job result depends on a report.
 
-use shared::api::SessionReport;
+use http_api::SessionReport;
 use shared::ids::ClientSessionId;
 use shared::time::UnixMillis;
 

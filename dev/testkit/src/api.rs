@@ -6,9 +6,9 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
+use http_api::RunJsRequest;
 use sdk::PollOptions;
 use serde_json::{Value, json};
-use shared::api::RunJsRequest;
 use ureq::http::{self, HeaderMap};
 
 /// The timeout of a request. It is long because some routes respond only after a timeout of their own.

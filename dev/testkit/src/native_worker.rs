@@ -9,8 +9,8 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use anyhow::{Context, Result};
 use futures_util::{SinkExt, StreamExt};
+use http_api::PublicConfig;
 use sdk::{Host, Http, HttpOptions};
-use shared::api::PublicConfig;
 use shared::envelope::{KeyRing, Run, RunKind, ShardRun, VerifyingKey};
 use shared::ids::{AttemptId, WorkerSecret};
 use shared::limits::MAX_ATTEMPTS_PER_LEAF;

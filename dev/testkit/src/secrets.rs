@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use regex::RegexSet;
-use shared::mnemonic;
+use setup::mnemonic;
 
 /// Names of the settings that hold secrets.
 pub const SETTINGS: [&str; 5] = [

@@ -11,6 +11,7 @@ mod pure;
 mod routes;
 mod shell_blocks;
 mod versions;
+mod worker_dependencies;
 
 use anyhow::{Result, ensure};
 
@@ -31,6 +32,7 @@ pub(crate) fn run() -> Result<()> {
     faults.extend(shell_blocks::check(&files));
     faults.extend(versions::check(&files, &tools::root())?);
     faults.extend(build_tools::check(&tools::root())?);
+    faults.extend(worker_dependencies::check(&tools::root())?);
     for fault in &faults {
         println!("{fault}");
     }

@@ -11,7 +11,7 @@ use axum::http::HeaderMap;
 use axum::response::sse::{Event, Sse};
 use axum::response::{IntoResponse, Response};
 use futures_util::{StreamExt, stream};
-use shared::api::{Connection, ProxiesTrusted};
+use http_api::{Connection, ProxiesTrusted};
 
 use crate::api::extract::ApiClient;
 use crate::app::App;

@@ -9,7 +9,7 @@ use axum::extract::{Path, Query, Request, State};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use datasets::Options;
-use shared::api::{DatasetItems, DatasetList, DatasetView, FilePieces, PIECES_CONTENT_TYPE};
+use http_api::{DatasetItems, DatasetList, DatasetView, FilePieces, PIECES_CONTENT_TYPE};
 use shared::ids::{DatasetId, Digest32};
 use store::Viewer;
 use store::blobs::{BlobError, Draft};

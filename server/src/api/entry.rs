@@ -6,7 +6,7 @@
 use axum::Json;
 use axum::extract::{Query, State};
 use axum::http::HeaderMap;
-use shared::api::WorkerEntry;
+use shared::entry::WorkerEntry;
 use shared::ids::{Digest32, WorkerId};
 use store::invite_state::Closed;
 use store::{Admission, Entry, EntryInvite};

@@ -9,7 +9,7 @@ use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, Query, Request, State};
 use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use shared::api::{FileList, FileStored};
+use http_api::{FileList, FileStored};
 use shared::ids::Digest32;
 use store::blobs::{FileDraft, Reader};
 use store::{Page, Removal};

@@ -2,8 +2,9 @@
 
 use axum::http::HeaderMap;
 use axum::response::IntoResponse;
+use http_api::validation::{Found, JobLimits, ProgramRequest, parse_add, parse_run_js};
 use serde_json::Value;
-use shared::job::{Found, JobLimits, JobSpec, ProgramRequest, parse_add, parse_run_js};
+use shared::job::JobSpec;
 
 use super::body::{self, Encoding, Kind};
 use super::jobs::misspelt;

@@ -2,10 +2,11 @@
 
 use axum::Json;
 use axum::extract::State;
+use http_api::validation::{AccessError, JobRequestError, ignored_groups};
+use http_api::{GroupList, GroupRow, unknown_group};
 use serde_json::Value;
-use shared::api::{GroupList, GroupRow, unknown_group};
 use shared::group::GroupName;
-use shared::job::{Access, AccessError, JobRequestError, ignored_groups};
+use shared::job::Access;
 
 use crate::api::extract::ApiClient;
 use crate::app::App;

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use axum::Json;
 use axum::extract::State;
-use shared::api::{API_REVISION, AuthCheck, CustomJobLimits, Health, IsoTime, PublicConfig};
+use http_api::{API_REVISION, AuthCheck, CustomJobLimits, Health, IsoTime, PublicConfig};
 use shared::ids::JobId;
 use store::StoreError;
 

@@ -8,12 +8,12 @@ use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, State};
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
-use serde_json::Value;
-use shared::api::{
+use http_api::validation::resembles_group;
+use http_api::{
     InviteCreated, InviteList, InviteRevoked, InviteRow, InviteState, IsoTime, NetworkLinks,
 };
+use serde_json::Value;
 use shared::group::{GroupName, InvalidGroupName, LOCAL_GROUP};
-use shared::job::resembles_group;
 use shared::time::UnixMillis;
 use store::ListedInvite;
 

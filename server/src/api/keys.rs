@@ -6,10 +6,10 @@ use axum::Json;
 use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
+use http_api::{IsoTime, KeyCreated, KeyList, KeyRole, KeyRow, KeySlots, parse_key_name};
 use scheduler::Owner;
 use serde_json::Value;
-use shared::api::{IsoTime, KeyCreated, KeyList, KeyRole, KeyRow, KeySlots, parse_key_name};
-use shared::mnemonic::{self, ClientKey};
+use setup::mnemonic::{self, ClientKey};
 use store::{StoreError, StoredKey, key_name, random};
 
 use super::body::JsonBody;

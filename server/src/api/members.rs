@@ -2,7 +2,7 @@
 
 use std::collections::HashSet;
 
-use shared::api::{AwayDevice, IsoTime, WorkerRow};
+use http_api::{AwayDevice, IsoTime, WorkerRow};
 use store::{DeviceScope, ListedDevice, StoreError};
 
 use crate::app::App;

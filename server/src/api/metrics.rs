@@ -7,7 +7,7 @@ use axum::extract::{FromRequestParts, Query, State};
 use axum::http::HeaderMap;
 use axum::http::request::Parts;
 use axum::response::{IntoResponse, Response};
-use shared::api::{ClusterMetrics, RuntimeMetrics, WorkerCondition, WorkerMetrics, WorkersMetrics};
+use http_api::{ClusterMetrics, RuntimeMetrics, WorkerCondition, WorkerMetrics, WorkersMetrics};
 use shared::ids::{Digest32, WorkerId};
 use store::Viewer;
 

@@ -2,7 +2,7 @@
 
 use axum::Json;
 use axum::extract::State;
-use shared::api::{IsoTime, NodeList, NodeRow};
+use http_api::{IsoTime, NodeList, NodeRow};
 
 use crate::api::extract::ApiClient;
 use crate::app::App;

@@ -8,10 +8,10 @@ mod page;
 use std::collections::BTreeMap;
 
 use axum::http::Method;
+use http_api::Problem;
 use schemars::SchemaGenerator;
 use schemars::generate::SchemaSettings;
 use serde_json::{Map, Value, json};
-use shared::api::Problem;
 
 use super::route::{Content, Operation, Route};
 use super::routes::routes;
@@ -195,7 +195,7 @@ fn responses(operation: &Operation, generator: &mut SchemaGenerator) -> BTreeMap
     }
     let mut reasons: BTreeMap<u16, Vec<&str>> = BTreeMap::new();
     let key = operation.role.map(|role| {
-        let is_any = role == shared::api::KeyRole::Read;
+        let is_any = role == http_api::KeyRole::Read;
         let forbidden = (!is_any).then_some((403, "the key's role does not allow this"));
         std::iter::once((401, "the key is missing or invalid")).chain(forbidden)
     });

@@ -9,8 +9,8 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::State;
 use futures_util::future::try_join_all;
-use shared::api::PackageList;
-use shared::job::{Found, Package};
+use http_api::PackageList;
+use http_api::validation::{Found, Package};
 use store::blobs::{BlobError, FileDraft, ReadableFile, ReadableFiles, Reader};
 
 use crate::api::extract::ApiClient;

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use axum::Json;
 use axum::extract::State;
+use http_api::{DeviceSelection, DevicesPaused};
 use serde_json::Value;
-use shared::api::{DeviceSelection, DevicesPaused};
 use shared::caption::KeyName;
 use shared::group::GroupName;
 use shared::ids::WorkerId;

@@ -3,8 +3,8 @@
 use axum::extract::{FromRequestParts, State};
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, StatusCode};
+use http_api::Refusal;
 use serde_json::Value;
-use shared::api::Refusal;
 use shared::caption::RefusalDetail;
 use shared::group::{GroupName, split_proof};
 use shared::ids::WorkerId;

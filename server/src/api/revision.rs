@@ -2,7 +2,7 @@
 
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, header};
-use shared::api::{API_REVISION, API_REVISION_HEADER, FIRST_API_REVISION, check_revisions};
+use http_api::{API_REVISION, API_REVISION_HEADER, FIRST_API_REVISION, check_revisions};
 
 use crate::http::problem::ApiError;
 

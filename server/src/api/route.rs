@@ -3,9 +3,9 @@
 use axum::handler::Handler;
 use axum::http::Method;
 use axum::routing::{MethodFilter, MethodRouter};
+use http_api::KeyRole;
 use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde_json::Value;
-use shared::api::KeyRole;
 
 use crate::app::App;
 

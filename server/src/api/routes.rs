@@ -1,7 +1,6 @@
 //! The table of API routes, in the order of the API reference.
 
-use serde_json::{Value, json};
-use shared::api::{
+use http_api::{
     AddCreated, AuthCheck, CALLS_CONTENT_TYPE, CallsRequest, ClusterMetrics, Connection,
     Controlled, DatasetItems, DatasetList, DatasetView, DeviceNaming, DeviceSelection,
     DevicesPaused, FileList, FileStored, GroupList, Health, InviteCreated, InviteList,
@@ -10,6 +9,7 @@ use shared::api::{
     SessionList, SessionReport, SessionReported, SessionView, Stopped, Timeline, UploadOffset,
     WorkerControlled, WorkerList,
 };
+use serde_json::{Value, json};
 use shared::job::Operands;
 
 use super::route::{Operation, Route, at};

@@ -2,7 +2,7 @@
 
 use std::collections::HashSet;
 
-use shared::api::{
+use http_api::{
     CallCounts, CallException, IsoTime, JobCondition, JobOutcome, MAX_EXCEPTION_JOBS,
     MAX_SESSION_ENTRIES, ScriptReport, SessionReport, SessionStatus, SessionView,
 };

@@ -6,7 +6,7 @@ use axum::Json;
 use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, Query, Request, State};
 use axum::http::StatusCode;
-use shared::api::{
+use http_api::{
     CallCounts, MAX_EXCEPTION_JOBS, MAX_SESSION_ENTRIES, ScriptReport, SessionList, SessionReport,
     SessionReported, SessionStatus, SessionView, Stopped,
 };

@@ -7,7 +7,7 @@ use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, Query, State};
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
-use shared::api::Timeline;
+use http_api::Timeline;
 use store::{MAX_TIMELINE_PARTS, TimelineSubject};
 
 use super::extract::ApiClient;

@@ -5,10 +5,10 @@ use std::collections::HashMap;
 use axum::Json;
 use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, Query, State};
-use serde::{Deserialize, Serialize};
-use shared::api::{
+use http_api::{
     BannedWorker, DeviceNaming, IsoTime, WorkerControlled, WorkerList, WorkerRow, WorkerState,
 };
+use serde::{Deserialize, Serialize};
 use shared::caption::DeviceName;
 use shared::ids::{WorkerId, WorkerSessionId};
 use store::{SessionAction, Viewer};

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use shared::job::{FanOut, JobLimits};
+use http_api::validation::JobLimits;
+use shared::job::FanOut;
 use shared::limits::MAX_SAFE_INTEGER;
 
 use crate::settings::{

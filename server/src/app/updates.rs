@@ -1,8 +1,8 @@
 //! Change feed events: a full snapshot for new subscribers, and only the changes for the others.
 
 use axum::body::Bytes;
+use http_api::{CHANGE_EVENT, Members, SNAPSHOT_EVENT};
 use serde::Serialize;
-use shared::api::{CHANGE_EVENT, Members, SNAPSHOT_EVENT};
 
 /// The result of one poll.
 #[derive(Debug)]

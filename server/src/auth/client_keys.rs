@@ -2,9 +2,9 @@
 
 use std::sync::{PoisonError, RwLock};
 
+use http_api::KeyRole;
 use quota::Claim;
-use shared::api::KeyRole;
-use shared::mnemonic::{ClientKey, PresentedKey};
+use setup::mnemonic::{ClientKey, PresentedKey};
 use shared::time::UnixMillis;
 use store::StoredKey;
 use tokio::sync::Mutex;

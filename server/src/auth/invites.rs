@@ -13,8 +13,8 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use http_api::InviteState;
 use scheduler::Network;
-use shared::api::InviteState;
 use shared::group::GroupName;
 use shared::ids::Digest32;
 use shared::time::UnixMillis;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 
-use shared::api::{
+use http_api::{
     ClusterMetrics, JobShards, JsNumber, ShardMap, ShardStatistics, WorkCounts, WorkerMetrics,
     WorkerTotals,
 };

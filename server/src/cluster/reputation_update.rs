@@ -2,8 +2,8 @@
 
 use scheduler::{Profile, Reputation, Strikes, TrustEvidence, TrustScope};
 use serde::{Deserialize, Serialize};
-use shared::api::Language;
 use shared::ids::WorkerId;
+use shared::language::Language;
 
 /// Reputation changes as sent to other nodes. Devices are identified by their 16 bytes.
 #[derive(Debug, Serialize, Deserialize)]

@@ -4,7 +4,7 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
 use clap::{Arg, ArgAction, ArgMatches, Args, FromArgMatches, value_parser};
-use shared::env_file;
+use setup::env_file;
 
 use super::deploy;
 use super::parts::{GROUPS, settings};
@@ -212,7 +212,7 @@ fn add_env_file(given: &mut Given, path: &str) -> Result<(), SourceError> {
         cause,
     };
     let bytes = std::fs::read(path).map_err(|cause| failed(cause.to_string()))?;
-    let text = shared::encoding::text(&bytes).map_err(|cause| failed(cause.to_string()))?;
+    let text = http_api::encoding::text(&bytes).map_err(|cause| failed(cause.to_string()))?;
     let pairs = env_file::parse(&text).map_err(|malformed| failed(malformed.to_string()))?;
     for (name, value) in pairs {
         if let Some(secret) = secret_within(value) {
@@ -237,7 +237,7 @@ fn secret_within(value: &str) -> Option<&'static str> {
 /// Detects an unknown name that is close to a setting's. Other unknown names are ignored, because the file may hold
 /// other programs' variables.
 fn mistyped(name: &str, path: &str) -> Option<Mistyped> {
-    let meant = shared::spelling::probably_meant(name, settings().map(|setting| setting.name))?;
+    let meant = http_api::spelling::probably_meant(name, settings().map(|setting| setting.name))?;
     Some(Mistyped {
         path: path.into(),
         name: name.into(),

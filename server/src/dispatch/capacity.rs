@@ -137,8 +137,8 @@ fn kib_of(spec: &JobSpec) -> u32 {
 
 #[cfg(test)]
 mod tests {
+    use http_api::validation::{JobLimits, parse_run_js};
     use serde_json::json;
-    use shared::job::{JobLimits, parse_run_js};
 
     use super::*;
 

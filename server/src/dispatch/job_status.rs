@@ -6,8 +6,8 @@
 mod tests;
 mod waiting_text;
 
+use http_api::{ControlState, JobCondition, JobOutcome, JobStatus, WaitReason};
 use scheduler::{BlockedReason, Ending, JobProgress};
-use shared::api::{ControlState, JobCondition, JobOutcome, JobStatus, WaitReason};
 use shared::plan::Plan;
 use store::StoredJob;
 

@@ -4,8 +4,8 @@
 
 use std::collections::BTreeMap;
 
+use http_api::{NOTE_PREFIX, is_same_note_kind};
 use scheduler::Scheduler;
-use shared::api::{NOTE_PREFIX, is_same_note_kind};
 use shared::ids::{AttemptId, JobId, WorkerSessionId};
 use shared::time::Millis;
 use store::nodes::NodeId;

@@ -81,7 +81,7 @@ pub(crate) struct LiveJob {
     /// The name of the key that submitted the job.
     pub owner: Arc<str>,
     pub view: JobView,
-    pub condition: shared::api::JobCondition,
+    pub condition: http_api::JobCondition,
     /// At least one worker is connected, to any node.
     pub has_workers: bool,
     /// Number of contributing workers; `None` if not counted.

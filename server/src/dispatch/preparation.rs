@@ -11,11 +11,11 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use scheduler::Resources;
-use shared::api::Language;
 use shared::envelope::{LeafJob, Task};
 use shared::group::GroupName;
 use shared::ids::{Digest32, JobId, Nonce, ScriptId, ShardIndex};
 use shared::job::{SharedText, environment_id, read_file_list};
+use shared::language::Language;
 use shared::time::Millis;
 use shared::wire::WorkerStatus;
 

@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use http_api::{CallCounts, JobCondition};
 use scheduler::{CheckpointAccess, Reputation};
-use shared::api::{CallCounts, JobCondition};
 use shared::browser::Browser;
 use shared::group::GroupName;
 use shared::ids::{ClientSessionId, Digest32, JobId, ScriptId, WorkerId, WorkerSessionId};

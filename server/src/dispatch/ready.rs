@@ -1,9 +1,9 @@
 //! A stored job on its way to the scheduler.
 
 use scheduler::{Environment, JobKind, JobOutline, NodeShards, Owner, RemoteState};
-use shared::api::Language;
 use shared::ids::JobId;
 use shared::job::{JobSpec, Program, environment_id};
+use shared::language::Language;
 use shared::reduce::ReducerState;
 use shared::time::UnixMillis;
 use store::{NewJob, OwnPart, UnfinishedJob, shards_between};

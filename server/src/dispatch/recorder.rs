@@ -5,8 +5,8 @@ mod tests;
 
 use std::collections::HashMap;
 
+use http_api::SpanKind;
 use scheduler::{Effect, Ending, Scheduler, SlotUse};
-use shared::api::SpanKind;
 use shared::cores::CoreLimit;
 use shared::ids::{ClientSessionId, JobId, WorkerId};
 use shared::time::Millis;

@@ -6,8 +6,8 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use http_api::{JobCondition, TaskBrief};
 use scheduler::{Environment, JobAssignment, JobOutline, JobProgress, Scheduler};
-use shared::api::{JobCondition, TaskBrief};
 use shared::envelope::{LeafJob, Task};
 use shared::ids::{ClientSessionId, Digest32, JobId, WorkerId};
 use shared::job::{
@@ -388,10 +388,10 @@ pub(super) struct Brief {
 
 #[cfg(test)]
 mod tests {
-    use shared::job::{JobLimits, parse_run_js};
+    use http_api::validation::{JobLimits, parse_run_js};
+    use store::NewJob;
 
     use super::*;
-    use store::NewJob;
 
     fn ready(number: u8, code: &str) -> ReadyJob {
         let limits = JobLimits {

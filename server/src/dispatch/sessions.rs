@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use http_api::WorkerCondition;
 use scheduler::{Event, WorkerView};
-use shared::api::WorkerCondition;
 use shared::group::GroupName;
 use shared::ids::{Digest32, JobId, Nonce, WorkerId, WorkerSessionId};
 use shared::time::Millis;

@@ -9,9 +9,9 @@ mod presence;
 
 use std::collections::{BTreeMap, VecDeque};
 
+use http_api::{IsoTime, JobShards, ShardCounts, ShardRun, ShardStatistics, ShardWorker};
 use range_set_blaze::RangeSetBlaze;
 use scheduler::{Contribution, RunningShard, Scheduler, ShardResults};
-use shared::api::{IsoTime, JobShards, ShardCounts, ShardRun, ShardStatistics, ShardWorker};
 use shared::ids::{JobId, WorkerId};
 use shared::plan::Plan;
 use shared::reduce::{Reducer, ReducerState};

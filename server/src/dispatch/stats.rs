@@ -12,8 +12,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use http_api::{ActiveShard, ClusterMetrics, IsoTime, RuntimeMetrics, ShardContext};
 use scheduler::{HeldShard, WorkerView};
-use shared::api::{ActiveShard, ClusterMetrics, IsoTime, RuntimeMetrics, ShardContext};
 use shared::ids::{JobId, WorkerId};
 use shared::plan::Plan;
 use shared::time::{Millis, UnixMillis};

@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
+use http_api::validation::parse_add;
 use scheduler::{Command, SchedulerConfig};
 use shared::ids::{JobId, WorkerSessionId};
-use shared::job::{JobSpec, Runtimes, parse_add};
+use shared::job::{JobSpec, Runtimes};
 use shared::time::UnixMillis;
 use shared::wire::ByeReason;
 use store::blobs::BlobStore;

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
+use http_api::WorkerCondition;
 use scheduler::{DeviceIdentity, Environment, Event, JobAssignment, Network, Profile, Resources};
-use shared::api::WorkerCondition;
 use shared::browser::Browser;
 use shared::group::GroupName;
 use shared::ids::{Digest32, Nonce, WorkerId, WorkerSessionId};

@@ -10,10 +10,10 @@ use axum::extract::ws::Message;
 use scheduler::Network;
 use shared::browser::Browser;
 use shared::envelope::{Leaf, TimeLeaf};
+use shared::features::FeatureSet;
 use shared::group::LOCAL_GROUP;
 use shared::handicap::Handicap;
 use shared::ids::{Nonce, WorkerSessionId};
-use shared::job::FeatureSet;
 use shared::limits::{BEAT_INTERVAL_MS, MAX_TICKETS_PER_FRAME};
 use shared::wire::{
     self, BriefingRequest, ByeReason, Hello, Renewed, ResultDetails, ResultRow, SignedLeaf,

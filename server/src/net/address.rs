@@ -56,7 +56,7 @@ impl AddressBlock {
 
 /// Returns whether a network is on the public internet.
 pub(crate) fn is_public(network: Network) -> bool {
-    shared::network::is_public(Ipv6Addr::from_bits(network.0).into())
+    setup::network::is_public(Ipv6Addr::from_bits(network.0).into())
 }
 
 /// Returns the /48 that contains an address.

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use anyhow::Result;
-use shared::api::{JobOutcome, ScriptReport, SessionStatus};
+use http_api::{JobOutcome, ScriptReport, SessionStatus};
 use shared::caption::Caption;
 use shared::ids::{ClientSessionId, JobId};
 use shared::time::UnixMillis;

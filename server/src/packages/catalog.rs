@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 
-use shared::api::PackageView;
+use http_api::PackageView;
 use shared::ids::Digest32;
 
 use super::requirement::{Requirement, normalised};

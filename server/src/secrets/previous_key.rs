@@ -1,8 +1,8 @@
 //! Rotated API keys that stay valid until a deadline.
 
-use shared::api::IsoTime;
+use http_api::IsoTime;
+use setup::mnemonic::ClientKey;
 use shared::ids::Digest32;
-use shared::mnemonic::ClientKey;
 use shared::time::UnixMillis;
 
 use crate::settings::MIN_SECRET_BYTES;

@@ -3,8 +3,8 @@
 use std::path::Path;
 
 use sdk::Host;
-use shared::qr;
-use shared::secrets::Secrets;
+use setup::qr;
+use setup::secrets::Secrets;
 
 const ONLY_HERE: &str = "             It opens only on this machine. For other devices, set HOST=0.0.0.0, or set PUBLIC_URL to the address of a tunnel or proxy.";
 

@@ -10,8 +10,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use scheduler::{Ending, SpareSlots};
+use setup::secrets::{CLIENT_KEY, INVITE_SECRET, PUBLIC_KEY, Secrets};
 use shared::ids::{Digest32, JobId};
-use shared::secrets::{CLIENT_KEY, INVITE_SECRET, PUBLIC_KEY, Secrets};
 use store::nodes::{CommonSetting, Mark, NodeFigures, SharedJobEnd};
 use store::{Outcome, Store, StoreError, StoredJob};
 use tokio::time::Instant;

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use scheduler::SchedulerConfig;
+use setup::mnemonic::ClientKey;
+use setup::secrets::Secrets;
 use shared::envelope::KeyRing;
-use shared::mnemonic::ClientKey;
-use shared::secrets::Secrets;
 use shared::wire::WorkerLimits;
 use store::blobs::BlobStore;
 use store::blobs::slices::Slices;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use shared::env_file::without_quotes;
+use setup::env_file::without_quotes;
 
 use super::setting::Setting;
 

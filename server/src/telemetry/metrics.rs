@@ -8,6 +8,7 @@ use std::fmt::Debug;
 use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
+use http_api::{ClusterMetrics, StorageMetrics};
 use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::encoding::text::{encode_eof, encode_registry};
 use prometheus_client::metrics::counter::Counter;
@@ -15,7 +16,6 @@ use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::registry::{Metric, Registry, Unit};
-use shared::api::{ClusterMetrics, StorageMetrics};
 use shared::wire::{ByeReason, RejectionReason};
 use store::nodes::Node;
 

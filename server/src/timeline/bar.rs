@@ -1,7 +1,7 @@
 //! The stored unit of a lane: one attempt, or the sum of neighbouring ones.
 
+use http_api::SpanKind;
 use serde::{Deserialize, Serialize};
-use shared::api::SpanKind;
 
 /// The use of slots, in microseconds.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]

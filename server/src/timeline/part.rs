@@ -3,9 +3,9 @@
 use std::collections::HashMap;
 use std::iter::once;
 
+use http_api::SpanKind;
 use scheduler::SlotUse;
 use serde::{Deserialize, Serialize};
-use shared::api::SpanKind;
 use shared::handicap::Handicap;
 use shared::ids::WorkerId;
 use shared::time::UnixMillis;

@@ -1,7 +1,7 @@
 //! The bounds of a part, its stored form, and the merging of parts.
 
+use http_api::{JobCondition, JobOutcome, LossCause, SpanKind, WaitReason};
 use scheduler::SlotUse;
-use shared::api::{JobCondition, JobOutcome, LossCause, SpanKind, WaitReason};
 use shared::handicap::Handicap;
 use shared::ids::JobId;
 use shared::time::UnixMillis;
@@ -107,7 +107,7 @@ fn preempted_attempts_are_stored_shown_and_charged_to_other_jobs() {
     assert_eq!(stored, part);
 
     let timeline = view(&stored, true, None);
-    let last = |device: &shared::api::TimelineDevice| device.slots[0].last().unwrap().use_name();
+    let last = |device: &http_api::TimelineDevice| device.slots[0].last().unwrap().use_name();
     let uses: Vec<_> = timeline.devices.iter().map(last).collect();
     assert_eq!(uses, ["computing", "preempted", "overtaken"]);
     assert_eq!(timeline.devices[1].preempted_ms, 30_000.0);

@@ -1,7 +1,7 @@
 //! A timeline in the Trace Event format: a process for each device, and a thread for each slot.
 
+use http_api::{SpanKind, Timeline};
 use serde_json::{Value, json};
-use shared::api::{SpanKind, Timeline};
 
 /// Returns the JSON text, which is built event by event because a tree of them would take twenty times the memory.
 pub(crate) fn trace(timeline: &Timeline) -> String {

@@ -1,6 +1,6 @@
 //! The verdict: divides the fleet's slot time into use and losses, and words the largest loss with its remedy.
 
-use shared::api::{
+use http_api::{
     JobCondition, JobOutcome, Loss, LossCause, SpanKind, Verdict, WaitReason, device_label,
     unit_name,
 };

@@ -1,6 +1,6 @@
 //! The API's form of a timeline.
 
-use shared::api::{IsoTime, Span, SpanKind, Timeline, TimelineDevice};
+use http_api::{IsoTime, Span, SpanKind, Timeline, TimelineDevice};
 
 use super::bar::Bar;
 use super::part::Part;

@@ -15,7 +15,7 @@ pub(super) fn read(path: &Path) -> Result<String> {
     let mut bytes = Vec::new();
     let read = File::open(path).and_then(|file| file.take(MAX_BYTES).read_to_end(&mut bytes));
     read.context("cannot read it")?;
-    let text = shared::encoding::text(&bytes).context(
+    let text = http_api::encoding::text(&bytes).context(
         "it is not PEM text; convert a DER file with `openssl x509 -inform der -in FILE`, or with \
          `openssl pkey -inform der -in FILE` if it is a key",
     )?;

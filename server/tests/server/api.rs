@@ -17,7 +17,7 @@ async fn worker_list_is_not_cached() {
 async fn typo_in_key_mnemonic_gets_a_hint() {
     let server = TestServer::start().await;
     let anyone = server.client.without_key();
-    let words = shared::mnemonic::to_words(KEY).unwrap();
+    let words = setup::mnemonic::to_words(KEY).unwrap();
     let (first, rest) = words.split_once(' ').unwrap();
     for (given, hint) in [
         (

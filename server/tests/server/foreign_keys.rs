@@ -1,8 +1,8 @@
 //! Every operation of the API, called by a key that knows the ids and hashes of another key's job, and the little
 //! that a job which is not private lets a `read` key see.
 
+use http_api::PIECES_CONTENT_TYPE;
 use serde_json::{Value, json};
-use shared::api::PIECES_CONTENT_TYPE;
 use shared::ids::{Digest32, JobId};
 
 use crate::groups::{as_worker, credential, invite_to};

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use shared::cores::{CoreLimit, CoreUse};
-use shared::job::FeatureSet;
+use shared::features::FeatureSet;
 use shared::wire::{BriefingRequest, ResultStatus, ShardResult, ToServer, WorkerStatus};
 
 use crate::support::{Offer, TestServer, Worker, returned};

@@ -2,8 +2,8 @@
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use http_api::IsoTime;
 use serde_json::{Value, json};
-use shared::api::IsoTime;
 use shared::time::UnixMillis;
 
 use crate::support::{Client, TestServer};

@@ -70,7 +70,7 @@ fn gen_secrets_output_starts_a_production_server() {
     );
     let key = secrets[0].split_once('=').unwrap().1;
     let words = secrets[1].split_once('=').unwrap().1;
-    assert_eq!(shared::mnemonic::to_words(key).unwrap(), words);
+    assert_eq!(setup::mnemonic::to_words(key).unwrap(), words);
     std::fs::write(directory.path().join(".env"), output.stdout).unwrap();
     let server = Process::start(directory.path(), &[("NODE_ENV", "production")]);
     assert!(
@@ -100,7 +100,7 @@ async fn terminal_banner_shows_dashboard_key_and_first_invite() {
     )));
     let invite = value("Invite: ");
     assert!(!invite.contains("0.0.0.0"), "{invite}");
-    let qr = shared::qr::terminal(&invite).unwrap();
+    let qr = setup::qr::terminal(&invite).unwrap();
     assert_eq!(shown[5..].join("\n"), qr, "the link as a QR code");
 
     let mut again = shown_on_terminal(directory.path(), &everywhere);

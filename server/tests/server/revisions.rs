@@ -1,7 +1,7 @@
 //! Clients of another API revision, and programs that state none.
 
+use http_api::API_REVISION;
 use serde_json::{Value, json};
-use shared::api::API_REVISION;
 
 use crate::support::{Response, TestServer};
 

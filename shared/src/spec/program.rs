@@ -127,11 +127,7 @@ impl Program {
     /// shares none.
     ///
     /// Results that are compared between devices must not depend on earlier jobs, and a hidden clock cannot be restored.
-    pub(crate) fn environment_digest(
-        &self,
-        owner: &str,
-        runtime: Option<JobFile>,
-    ) -> Option<Digest32> {
+    pub fn environment_digest(&self, owner: &str, runtime: Option<JobFile>) -> Option<Digest32> {
         let session = self.session.as_ref().filter(|_| !self.is_reproducible())?;
         let wheels = self
             .files

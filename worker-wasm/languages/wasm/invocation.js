@@ -2,7 +2,7 @@
 // The arguments, environment, standard input and files that a shard starts with, in JSON mode and in command mode.
 
 /**
- * The fields of `shared/src/job/command.rs`.
+ * The fields of `crates/api/src/validation/command.rs`.
  * @typedef {{ argv?: string[], argv0?: string, stdin?: 'item', env?: Record<string, string>, okExit?: number[], collect?: string[] }} CommandFields
  *
  * @typedef {object} WasiJob

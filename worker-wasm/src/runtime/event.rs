@@ -3,8 +3,8 @@
 use std::rc::Rc;
 
 use js_sys::ArrayBuffer;
-use shared::api::Language;
 use shared::ids::{AttemptId, Digest32};
+use shared::language::Language;
 use wasm_bindgen::JsValue;
 use web_sys::{Blob, MessagePort};
 

@@ -3,8 +3,8 @@
 use std::rc::Rc;
 
 use js_sys::{Promise, Uint8Array, WebAssembly};
-use shared::api::{Feature, Language};
-use shared::job::FeatureSet;
+use shared::features::{Feature, FeatureSet};
+use shared::language::Language;
 use wasm_bindgen::prelude::*;
 use wasm_bindgen_futures::{JsFuture, spawn_local};
 

@@ -19,8 +19,8 @@ mod warm;
 use std::collections::VecDeque;
 
 use indexmap::IndexMap;
-use shared::api::Language;
 use shared::ids::{AttemptId, JobId, ScriptId};
+use shared::language::Language;
 use shared::time::Millis;
 use shared::wire::{ResultStatus, ShardResult, is_out_of_memory};
 

@@ -2,8 +2,8 @@
 //!
 //! It checks format and bounds. `pool` checks that a reported row is pending.
 
-use shared::api::without_sandbox_frames;
 use shared::limits::{MAX_ERROR_CHARS, MAX_LOG_LINE_CHARS, MAX_LOG_LINES, MAX_RESULT_DEPTH};
+use shared::stack_trace::without_sandbox_frames;
 use shared::wire::{ErrorText, FULL_PROGRESS, ResultDetails, ResultStatus, ShardResult};
 
 const READY: &str = "ready";

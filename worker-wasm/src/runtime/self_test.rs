@@ -6,8 +6,8 @@
 
 use std::rc::Rc;
 
-use shared::api::Language;
 use shared::ids::{AttemptId, Nonce};
+use shared::language::Language;
 use shared::time::Millis;
 use shared::wire::{ResultStatus, ShardResult};
 

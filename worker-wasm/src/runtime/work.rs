@@ -3,10 +3,10 @@
 use std::rc::Rc;
 use std::sync::Arc;
 
-use shared::api::Language;
 use shared::envelope::{Run, Tries};
 use shared::ids::{AttemptId, Digest32, JobId};
 use shared::job::{SCRIPT_MEMORY_MB, environment_id};
+use shared::language::Language;
 use shared::limits::MAX_SAFE_INTEGER;
 use shared::rng;
 

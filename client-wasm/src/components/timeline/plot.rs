@@ -3,9 +3,9 @@
 //! Only devices near the viewport are rendered. Each has one patterned layer per kind of span, which is clipped to the
 //! outline of those spans, so the number of elements does not depend on the job's size.
 
+use http_api::{LossCause, SpanKind, Timeline};
 use leptos::ev::{MouseEvent, WheelEvent};
 use leptos::prelude::*;
-use shared::api::{LossCause, SpanKind, Timeline};
 use wasm_bindgen::JsCast;
 
 use crate::browser;

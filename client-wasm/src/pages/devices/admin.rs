@@ -1,10 +1,10 @@
 //! The admin actions of the Devices view: their dialogs and requests.
 
+use http_api::{DeviceNaming, DeviceSelection, GroupList, KeyRole, WorkerList};
 use leptos::prelude::*;
 use leptos::task::spawn_local;
 use serde::Serialize;
 use serde::de::IgnoredAny;
-use shared::api::{DeviceNaming, DeviceSelection, GroupList, KeyRole, WorkerList};
 use shared::caption::DeviceName;
 
 use crate::api;

@@ -1,9 +1,8 @@
 //! The card of the latest invite: its QR code, links and phrase.
 
+use http_api::{InviteCreated, self_signed};
 use leptos::prelude::*;
-use shared::api::InviteCreated;
 use shared::group::{GroupName, LOCAL_GROUP};
-use shared::self_signed;
 
 use crate::browser;
 use crate::components::copy::copy_button;

@@ -1,9 +1,9 @@
 //! The requests that create invites, and that keep the one which this tab shows valid.
 
+use http_api::{InviteList, InviteRequest, InviteRow, InviteState};
 use leptos::prelude::*;
 use leptos::task::spawn_local;
 use serde::Deserialize;
-use shared::api::{InviteList, InviteRequest, InviteRow, InviteState};
 use shared::group::GroupName;
 use shared::time::UnixMillis;
 

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use http_api::{DeviceContribution, WorkerList};
 use leptos::prelude::*;
-use shared::api::{DeviceContribution, WorkerList};
 use shared::group::GroupName;
 
 use super::card;

@@ -2,8 +2,8 @@
 
 use std::f64::consts::PI;
 
+use http_api::{JobShards, ShardError, ShardHistory, ShardStatistics, Timeline};
 use leptos::prelude::*;
-use shared::api::{JobShards, ShardError, ShardHistory, ShardStatistics, Timeline};
 use shared::ids::{JobId, WorkerId};
 
 use crate::browser;

@@ -4,8 +4,8 @@
 
 use std::sync::Arc;
 
+use http_api::{DataFormat, JobStatus, ResultLine};
 use leptos::prelude::*;
-use shared::api::{DataFormat, JobStatus, ResultLine};
 use shared::ids::JobId;
 
 use crate::api::{self, CallError};

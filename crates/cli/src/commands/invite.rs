@@ -4,11 +4,11 @@ use std::path::{Path, PathBuf};
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
+use http_api::{NetworkLinks, self_signed};
 use sdk::Host;
 use serde::Serialize;
-use shared::api::NetworkLinks;
+use setup::qr;
 use shared::group::{GroupName, LOCAL_GROUP};
-use shared::{qr, self_signed};
 
 use crate::connection::settings::ServerArgs;
 use crate::flags;

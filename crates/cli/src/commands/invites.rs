@@ -1,6 +1,6 @@
 //! `cluster invites` and `revoke-invite`: lists and revokes invites.
 
-use shared::api::InviteRow;
+use http_api::InviteRow;
 
 use crate::connection::settings;
 use crate::connection::settings::ServerArgs;

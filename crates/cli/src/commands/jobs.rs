@@ -2,9 +2,9 @@
 
 use std::io::IsTerminal;
 
+use http_api::{IsoTime, JobCondition, JobOutcome, ScriptReport, SessionList, SessionStatus};
 use sdk::views::{JobMetricsView, JobView};
 use sdk::{CallError, JobAction};
-use shared::api::{IsoTime, JobCondition, JobOutcome, ScriptReport, SessionList, SessionStatus};
 
 use crate::connection::job_names::{JobArgs, Namesakes};
 use crate::connection::search;

@@ -1,6 +1,6 @@
 //! `cluster token-mnemonic` and `mnemonic-token`: converts between a client key and its mnemonic.
 
-use shared::mnemonic;
+use setup::mnemonic;
 
 use crate::connection::settings;
 use crate::flags;

@@ -7,9 +7,9 @@ mod name_list;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
+use http_api::{Connection, KeyCreated, KeyList, KeyRole, KeyRow, parse_key_name};
 use sdk::views::WithJson;
 use sdk::{CallError, Client};
-use shared::api::{Connection, KeyCreated, KeyList, KeyRole, KeyRow, parse_key_name};
 
 use crate::commands::invite::{FOR_OTHER_DEVICES, is_loopback_url};
 use crate::listing::{self, ListArgs};
@@ -237,7 +237,7 @@ fn note_unlisted_keys(list: &KeyList) {
         let name = output::one_line(key_name(key.name.as_deref()));
         output::err(&format!(
             "Note: the removed key {name} still takes {} of storage; `cluster jobs --search {}` lists its jobs, and `cluster delete JOB` deletes one",
-            shared::byte_size::bytes(key.used_bytes),
+            http_api::byte_size::bytes(key.used_bytes),
             output::shell_quoted(&name)
         ));
     }

@@ -2,7 +2,7 @@
 
 use console::Term;
 use sdk::{Client, Host};
-use shared::secrets;
+use setup::secrets;
 
 use crate::connection::account::Account;
 use crate::connection::settings;

@@ -2,8 +2,8 @@
 
 use std::io::Write;
 
+use http_api::LogLine;
 use indicatif::HumanCount;
-use shared::api::LogLine;
 
 use crate::connection::job_names::{JobArgs, Namesakes};
 use crate::connection::outage::{Outage, POLL_FOREVER};

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use shared::api::{JobState, JobStatus};
+use http_api::{JobState, JobStatus};
 
 use crate::connection::groups;
 use crate::connection::settings::ServerArgs;

@@ -1,7 +1,7 @@
 //! `cluster pause-device` and `resume-device`: stops and restarts the flow of work to devices.
 
 use clap::ArgGroup;
-use shared::api::{DeviceSelection, DevicesPaused};
+use http_api::{DeviceSelection, DevicesPaused};
 use shared::group::GroupName;
 use shared::ids::WorkerId;
 

@@ -2,8 +2,8 @@
 
 use std::path::PathBuf;
 
+use http_api::{CallException, JobState, SessionView, Timeline};
 use serde_json::Value;
-use shared::api::{CallException, JobState, SessionView, Timeline};
 
 use crate::connection::job_names::{JobArgs, Namesakes};
 use crate::listing::aligned;

@@ -1,6 +1,6 @@
 //! `cluster results`: downloads the results of a submitted job.
 
-use shared::api::RESULT_FORMATS;
+use http_api::RESULT_FORMATS;
 
 use crate::connection::job_names::{JobArgs, Namesakes};
 use crate::job::delivery::{Destination, Items, OutputArgs, Screening};

@@ -1,6 +1,6 @@
 //! `cluster run`: runs a program, once or in shards.
 
-use shared::api::ReducerView;
+use http_api::ReducerView;
 
 use crate::connection::groups;
 use crate::connection::settings::ServerArgs;

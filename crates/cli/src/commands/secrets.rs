@@ -1,6 +1,6 @@
 //! `cluster gen-secrets`: prints new server secrets in env file format.
 
-use shared::secrets::Secrets;
+use setup::secrets::Secrets;
 
 use crate::terminal::output;
 

@@ -4,8 +4,8 @@ use std::io::IsTerminal;
 use std::thread;
 use std::time::{Duration, Instant};
 
+use http_api::{ClusterMetrics, ScriptReport, WaitReason, WorkerMetrics};
 use sdk::views::JobView;
-use shared::api::{ClusterMetrics, ScriptReport, WaitReason, WorkerMetrics};
 
 use crate::connection::outage::Outage;
 use crate::connection::settings::ServerArgs;

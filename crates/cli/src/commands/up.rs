@@ -10,9 +10,9 @@ use std::sync::mpsc;
 use std::thread;
 use std::time::Duration;
 
+use http_api::{DISK_RESERVE_BYTES, InviteCreated, InviteRequest, disk_shortage};
 use sdk::supervision::CertificateFile;
 use sdk::{Client, PublicUrl};
-use shared::api::{DISK_RESERVE_BYTES, InviteCreated, InviteRequest, disk_shortage};
 use shared::group::LOCAL_GROUP;
 use shared::ids::Digest32;
 

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
+use http_api::{DeviceNaming, RefusalReason, WorkerActivity, WorkerCondition};
 use indicatif::HumanDuration;
 use sdk::views::{AwayView, RefusalView, WorkerView};
 use sdk::{CallError, WorkerAction};
-use shared::api::{DeviceNaming, RefusalReason, WorkerActivity, WorkerCondition};
 use shared::caption::DeviceName;
 use shared::ids::WorkerId;
 

@@ -1,7 +1,7 @@
 //! Confirms that the device groups which a job names exist.
 
+use http_api::{GroupList, unknown_group};
 use sdk::Client;
-use shared::api::{GroupList, unknown_group};
 use shared::job::Access;
 
 use crate::terminal::failure::Failure;

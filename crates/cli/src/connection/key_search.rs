@@ -9,7 +9,7 @@ use aho_corasick::{AhoCorasick, MatchKind};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use serde::Serialize;
-use shared::{mnemonic, secrets};
+use setup::{mnemonic, secrets};
 
 use crate::connection::account::Account;
 use crate::connection::connection_file;

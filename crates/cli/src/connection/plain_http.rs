@@ -5,7 +5,7 @@
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, ToSocketAddrs, UdpSocket};
 
 use sdk::Host;
-use shared::network::is_public;
+use setup::network::is_public;
 
 /// The environment variable that has the effect of `--allow-plain-http`.
 pub(super) const ALLOW: &str = "CLUSTER_ALLOW_PLAIN_HTTP";

@@ -3,9 +3,9 @@
 //! One request examines a bounded number of them. It returns a cursor even if it has found nothing, so a search goes on
 //! until its page is full or the list ends.
 
+use http_api::SessionList;
 use sdk::views::{JobListView, WithJson};
 use sdk::{CallError, Client};
-use shared::api::SessionList;
 
 /// The server's default page size.
 const PAGE_ROWS: usize = 50;

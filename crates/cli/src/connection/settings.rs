@@ -6,7 +6,7 @@ use std::ffi::OsString;
 use std::time::Duration;
 
 use sdk::{Client, Host};
-use shared::{env_file, mnemonic, secrets};
+use setup::{env_file, mnemonic, secrets};
 
 use crate::connection::account::{self, Account};
 use crate::connection::{connection_file, plain_http};
@@ -207,7 +207,7 @@ pub(crate) fn env_file(path: &str) -> Result<Vec<(String, String)>, Failure> {
     let unreadable =
         |cause: String| Failure::message(format!("Failed to read env file '{path}': {cause}"));
     let bytes = std::fs::read(path).map_err(|error| unreadable(error.to_string()))?;
-    let text = shared::encoding::text(&bytes).map_err(|error| unreadable(error.to_string()))?;
+    let text = http_api::encoding::text(&bytes).map_err(|error| unreadable(error.to_string()))?;
     let pairs = env_file::parse(&text).map_err(|error| unreadable(error.to_string()))?;
     for (name, _) in &pairs {
         if let Some(meant) = mistyped_secret(name) {
@@ -241,7 +241,7 @@ fn mistyped_secret(name: &str) -> Option<&'static str> {
     if known.contains(&name) {
         return None;
     }
-    shared::spelling::probably_meant(name, known)
+    http_api::spelling::probably_meant(name, known)
 }
 
 /// Returns `--client-token`, else the environment's key, else that of the login or the local cluster for this server.

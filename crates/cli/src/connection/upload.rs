@@ -4,8 +4,8 @@ use std::fs::File;
 use std::io;
 use std::path::Path;
 
+use http_api::size_remedy;
 use sdk::{CallError, Client, FileDigest, PIECE_BYTES};
-use shared::api::size_remedy;
 use shared::ids::Digest32;
 
 use crate::connection::key_search::KeySearch;
@@ -83,7 +83,7 @@ pub(crate) struct FileError {
 }
 
 impl FileError {
-    /// `problem` is an error of [`shared::api::UploadLimits`].
+    /// `problem` is an error of [`http_api::UploadLimits`].
     pub(crate) fn too_large(problem: &str) -> Self {
         Self {
             reason: format!("it {problem}"),

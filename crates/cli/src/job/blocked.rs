@@ -1,6 +1,6 @@
 //! Notes about why a job is blocked, and about other changes of its condition.
 
-use shared::api::{JobCondition, WaitReason};
+use http_api::{JobCondition, WaitReason};
 
 use crate::terminal::output;
 use crate::terminal::progress::Progress;

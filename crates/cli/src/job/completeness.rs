@@ -1,6 +1,6 @@
 //! The check that the aggregate of a job that is done covers all its shards.
 
-use shared::api::{ReducerView, ShardCounts};
+use http_api::{ReducerView, ShardCounts};
 use shared::job::OnShardError;
 
 use crate::job::selection::is_selecting;

@@ -20,10 +20,10 @@ use std::path::Path;
 use std::sync::Arc;
 
 use datasets::export::JsonKind;
+use http_api::{ControlState, JobStatus, ResultLine, ResultsEnd, TaskView};
 use sdk::{Client, Line};
 use serde_json::Value;
 use serde_json::value::RawValue;
-use shared::api::{ControlState, JobStatus, ResultLine, ResultsEnd, TaskView};
 use shared::outputs::{self, NameTemplate};
 
 use crate::connection::outage::{Outage, POLL_FOREVER};

@@ -8,10 +8,10 @@ use std::fs::File;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use http_api::RunRequest;
 use indicatif::DecimalBytes;
 use sdk::{Client, FileDigest};
 use serde::Deserialize;
-use shared::api::RunRequest;
 use shared::ids::Digest32;
 
 use crate::connection::settings::ServerArgs;

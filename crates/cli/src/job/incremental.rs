@@ -12,8 +12,8 @@ use std::path::PathBuf;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
+use http_api::{DatasetItems, JobState, JobStatus, Reuse};
 use sdk::{CallError, Client};
-use shared::api::{DatasetItems, JobState, JobStatus, Reuse};
 use shared::ids::{DatasetId, Digest32};
 use shared::plan::RandomMode;
 

@@ -1,10 +1,12 @@
 //! Scheduling flags shared by `run`, `map` and `run-js`: seed, priority, error policy, requirements and session.
 
+use http_api::validation::JobRequestError;
+use http_api::{Requires, RunRequest};
 use serde::de::DeserializeOwned;
-use shared::api::{Feature, Requires, RunRequest};
 use shared::caption::JobPurpose;
+use shared::features::Feature;
 use shared::group::GroupName;
-use shared::job::{Access, JobRequestError, Priority};
+use shared::job::{Access, Priority};
 
 use crate::flags;
 use crate::terminal::failure::Failure;
@@ -30,7 +32,7 @@ pub(crate) struct JobOptions {
     #[arg(long)]
     no_speculation: bool,
     /// Memory that one shard needs; only devices with enough run the job [default: estimated]
-    #[arg(long, value_name = "MB", value_parser = clap::value_parser!(u32).range(1..=i64::from(shared::job::MAX_MEMORY_MB)))]
+    #[arg(long, value_name = "MB", value_parser = clap::value_parser!(u32).range(1..=i64::from(http_api::validation::MAX_MEMORY_MB)))]
     memory_mb: Option<u32>,
     /// Use WebGPU; only devices whose volunteers offer their GPU run the job (JavaScript only)
     #[arg(long)]

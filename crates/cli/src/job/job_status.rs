@@ -3,10 +3,8 @@
 use std::sync::Arc;
 use std::thread;
 
+use http_api::{ControlState, ItemError, JobShards, JobState, JobStatus, ShardFailure, TaskView};
 use sdk::Client;
-use shared::api::{
-    ControlState, ItemError, JobShards, JobState, JobStatus, ShardFailure, TaskView,
-};
 
 use crate::connection::outage::POLL_FOREVER;
 use crate::connection::settings;

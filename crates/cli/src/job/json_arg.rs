@@ -1,7 +1,7 @@
 //! The `--args-json` parser: inline JSON, `@FILE` or standard input. Undoes common shell quoting damage.
 
+use http_api::Args;
 use serde_json::error::Category;
-use shared::api::Args;
 
 use crate::job::text_file;
 use crate::terminal::failure::Failure;
@@ -19,7 +19,7 @@ pub(crate) fn read(typed: &str) -> Result<Args, Failure> {
         typed => typed.strip_prefix('@'),
     };
     let text = path
-        .map(|path| text_file::read(path, shared::encoding::text))
+        .map(|path| text_file::read(path, http_api::encoding::text))
         .transpose();
     let text = text
         .map_err(|error| Failure::message(format!("Cannot read --args-json {typed}: {error}")))?;

@@ -6,8 +6,8 @@
 
 use std::collections::BTreeSet;
 
+use http_api::{JobState, ResultLine};
 use sdk::Client;
-use shared::api::{JobState, ResultLine};
 
 use crate::connection::outage::POLL_FOREVER;
 use crate::connection::settings::ServerArgs;

@@ -5,9 +5,9 @@ use std::fs::{self, File};
 use std::io::Read;
 use std::path::Path;
 
+use http_api::UploadLimits;
 use indicatif::HumanCount;
 use sdk::FileDigest;
-use shared::api::UploadLimits;
 use shared::limits::MAX_DATASET_FILES;
 
 use crate::connection::settings::ServerArgs;

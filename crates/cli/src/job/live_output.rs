@@ -5,8 +5,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use http_api::{JobState, LogLine, NOTE_PREFIX};
 use sdk::Client;
-use shared::api::{JobState, LogLine, NOTE_PREFIX};
 
 use crate::connection::outage::POLL_FOREVER;
 use crate::connection::settings;

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
+use http_api::{JobState, JobStatus, NOTE_PREFIX, ResultLine};
 use sdk::{CallError, Client, PollOptions};
-use shared::api::{JobState, JobStatus, NOTE_PREFIX, ResultLine};
 
 use crate::terminal::output;
 

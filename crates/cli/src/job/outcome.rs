@@ -1,12 +1,14 @@
 //! The outcome of `run`, `map` and `results`: waits for the job, and prints or writes its results.
 
+use http_api::{
+    AggregateView, ControlState, JobState, JobStatus, ReducedResult, RunEnvelope, TaskView,
+    is_preview, long_integer,
+};
 use sdk::Client;
 use serde_json::Value;
 use serde_json::value::{RawValue, to_raw_value};
-use shared::api::{
-    AggregateView, ControlState, JobState, JobStatus, Language, ReducedResult, RunEnvelope,
-    TaskView, is_preview, long_integer, without_sandbox_frames,
-};
+use shared::language::Language;
+use shared::stack_trace::without_sandbox_frames;
 
 use crate::connection::settings;
 use crate::job::completeness::Reduction;

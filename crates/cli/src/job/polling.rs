@@ -1,9 +1,9 @@
 //! The loop that polls a job until it ends, through outages of the server.
 
+use http_api::{JobState, JobStatus};
 use sdk::views::{JobView, WithJson};
 use sdk::{CallError, Client, PollOptions};
 use serde::de::DeserializeOwned;
-use shared::api::{JobState, JobStatus};
 
 use crate::connection::outage::Outage;
 use crate::terminal::failure::{Failure, Reason};

@@ -19,9 +19,10 @@ use std::fs::File;
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
+use http_api::{JobCreated, RunRequest};
 use sdk::{Client, FileDigest, Submission};
-use shared::api::{JobCreated, Language, RunRequest};
-use shared::mnemonic::to_base64url;
+use setup::mnemonic::to_base64url;
+use shared::language::Language;
 use tempfile::NamedTempFile;
 
 use crate::connection::key_search::KeySearch;
@@ -220,8 +221,8 @@ impl Program {
         }
         let is_python = self.request.language == Some(Language::Python);
         let decode = match is_python {
-            true => shared::encoding::python_source,
-            false => shared::encoding::text,
+            true => http_api::encoding::python_source,
+            false => http_api::encoding::text,
         };
         let code = text_file::read(path, decode).map_err(|error| {
             Failure::message(format!("Cannot read the program '{path}': {error}"))

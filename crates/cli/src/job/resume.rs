@@ -7,8 +7,8 @@ use std::fs::{self, File, TryLockError};
 use std::io::{self, Write};
 use std::path::PathBuf;
 
+use http_api::{JobStatus, RunRequest};
 use sdk::{CallError, Client};
-use shared::api::{JobStatus, RunRequest};
 use shared::ids::Digest32;
 
 use crate::connection::settings;

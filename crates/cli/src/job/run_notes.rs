@@ -1,9 +1,9 @@
 //! Notes printed after a `run-js` result: truncated output, failed shards, and the location of an error.
 
+use http_api::{JobOutcome, JobShards, ShardCounts};
 use indicatif::HumanCount;
 use sdk::Client;
 use sdk::views::{JobView, RunView, WithJson};
-use shared::api::{JobOutcome, JobShards, ShardCounts};
 
 use crate::terminal::output;
 

@@ -1,6 +1,6 @@
 //! The answer of a sweep or search: the results that `top`, `bottom` or `first` has selected.
 
-use shared::api::{AggregateView, JobState, TaskView};
+use http_api::{AggregateView, JobState, TaskView};
 
 /// Whether a reducer of this name selects whole results.
 pub(super) fn is_selecting(reducer: &str) -> bool {

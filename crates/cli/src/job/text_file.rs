@@ -3,9 +3,9 @@
 use std::fs::File;
 use std::io::{self, Read};
 
-use shared::encoding::DecodeError;
+use http_api::encoding::DecodeError;
 
-/// Reads a file, or standard input for `-`. `decode` is a function of [`shared::encoding`].
+/// Reads a file, or standard input for `-`. `decode` is a function of [`http_api::encoding`].
 pub(crate) fn read(
     path: &str,
     decode: fn(&[u8]) -> Result<String, DecodeError>,

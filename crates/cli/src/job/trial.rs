@@ -5,10 +5,10 @@
 
 use std::time::Duration;
 
+use http_api::{DatasetItems, KnownRow, RunEnvelope, RunRequest};
 use sdk::Client;
 use serde::Deserialize;
 use serde_json::{Value, json};
-use shared::api::{DatasetItems, KnownRow, RunEnvelope, RunRequest};
 
 use crate::connection::settings::ServerArgs;
 use crate::job::outcome;

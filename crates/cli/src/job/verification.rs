@@ -1,6 +1,6 @@
 //! A one-line summary of redundant execution: how many results were confirmed or outvoted.
 
-use shared::api::{Checked, JobState};
+use http_api::{Checked, JobState};
 
 use crate::terminal::output;
 

@@ -3,9 +3,9 @@
 
 use std::time::Duration;
 
+use http_api::{ControlState, ExecutionModel, JobStatus, unit_name};
 use sdk::views::{CreatedView, JobView, RunView, WithJson};
 use sdk::{Client, PollOptions};
-use shared::api::{ControlState, ExecutionModel, JobStatus, unit_name};
 
 use crate::connection::outage::FOREVER;
 use crate::connection::settings;

@@ -1,7 +1,7 @@
 //! The error type of all commands.
 
+use http_api::size_remedy;
 use sdk::{CallError, HostError};
-use shared::api::size_remedy;
 
 use crate::terminal::output;
 

@@ -1,6 +1,6 @@
 //! The names of keys in lists of jobs and scripts.
 
-use shared::api::ScriptReport;
+use http_api::ScriptReport;
 
 use super::output;
 

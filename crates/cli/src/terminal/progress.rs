@@ -4,12 +4,12 @@ use std::io::IsTerminal;
 use std::sync::{Mutex, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 
+use http_api::throughput::{PARTS, Throughput};
+use http_api::{JobCondition, ShardCounts, WaitReason};
 use indicatif::{
     HumanBytes, HumanCount, HumanDuration, ProgressBar, ProgressDrawTarget, ProgressStyle,
 };
 use sdk::views::JobView;
-use shared::api::{JobCondition, ShardCounts, WaitReason};
-use shared::throughput::{PARTS, Throughput};
 use shared::time::Millis;
 
 use crate::terminal::output;

@@ -12,7 +12,7 @@ fn limited(request: &Request) -> Reply {
         return common_routes(request);
     }
     let config = json!({
-        "apiRevision": shared::api::API_REVISION, "maxFileBytes": 1000, "maxStorageBytes": 2500,
+        "apiRevision": http_api::API_REVISION, "maxFileBytes": 1000, "maxStorageBytes": 2500,
         "customJobLimits": {
             "maxCodeBytes": 1024, "maxArgsBytes": 1024, "maxResultBytes": 1024,
             "minTimeoutMs": 0, "maxTimeoutMs": 0, "defaultTimeoutMs": 0,

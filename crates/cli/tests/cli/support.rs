@@ -4,8 +4,8 @@ use std::io::{BufRead, BufReader, Write};
 use std::net::TcpListener;
 use std::sync::mpsc;
 
+use http_api::API_REVISION;
 use serde_json::{Value, json};
-use shared::api::API_REVISION;
 
 /// Returns the public configuration of a server with this build's API revision, and limits that no test reaches.
 pub(crate) fn public_config() -> Value {

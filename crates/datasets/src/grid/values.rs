@@ -2,9 +2,9 @@
 
 use std::io::Write;
 
+use http_api::ColumnType;
 use serde_json::Value;
 use serde_json::value::RawValue;
-use shared::api::ColumnType;
 use shared::limits::MAX_SAFE_INTEGER;
 
 use super::{list, logarithmic};

@@ -1,6 +1,6 @@
 //! Column type inference, and the conversion of cells to JSON.
 
-use shared::api::ColumnType;
+use http_api::ColumnType;
 
 use super::classify::classify;
 use super::row::Kind;

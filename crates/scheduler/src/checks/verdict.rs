@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use shared::api::Checked;
+use http_api::Checked;
 use shared::ids::WorkerId;
 use shared::job::CheckRule;
 use shared::wire::{ResultStatus, ShardResult};

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
+use http_api::ShardError;
 use range_set_blaze::RangeSetBlaze;
-use shared::api::ShardError;
 use shared::ids::ShardIndex;
 use shared::reduce::Reducer;
 use shared::time::Millis;

@@ -3,9 +3,10 @@
 //! Only the store decides which node owns a shard. A node claims shards with a delta and learns from the
 //! response which ones it got. At most one such delta is in flight, so the response can safely be repeated.
 
+use http_api::Checked;
 use range_set_blaze::RangeSetBlaze;
-use shared::api::{Checked, Language};
 use shared::job::{KnownResult, Redundancy};
+use shared::language::Language;
 use shared::reduce::{Reducer, ReducerState};
 use shared::time::Millis;
 

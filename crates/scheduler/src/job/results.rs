@@ -1,6 +1,6 @@
 //! Result handling for a job: fold it, retry the shard or end the job, and choose the worker's disposition.
 
-use shared::api::{ItemError, ShardError};
+use http_api::{ItemError, ShardError};
 use shared::ids::{AttemptId, ShardIndex, WorkerId, WorkerSessionId};
 use shared::job::OnShardError;
 use shared::limits::MAX_SHARD_ATTEMPTS;

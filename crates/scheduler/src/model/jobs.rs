@@ -1,9 +1,9 @@
 //! Model jobs, whose outcomes are all known in advance.
 
 use range_set_blaze::RangeSetBlaze;
-use shared::api::Language;
 use shared::ids::JobId;
 use shared::job::{CheckRule, OnShardError, Policy, Priority, Redundancy};
+use shared::language::Language;
 use shared::plan::{Plan, Sharding};
 use shared::reduce::{Collect, First, Kept, Reducer, ReducerState, Sum, Top};
 use shared::wire::{ResultStatus, ShardResult};

@@ -1,6 +1,6 @@
 //! Views of a job's attempts and slots, for display.
 
-use shared::api::SpanKind;
+use http_api::SpanKind;
 use shared::ids::{AttemptId, JobId, ShardIndex};
 use shared::time::Millis;
 

@@ -1,9 +1,9 @@
 //! Step-by-step scheduler tests, one behaviour each.
 
 use range_set_blaze::RangeSetBlaze;
-use shared::api::Language;
 use shared::ids::{JobId, Nonce, ShardIndex, WorkerId, WorkerSessionId};
 use shared::job::{Policy, Redundancy};
+use shared::language::Language;
 use shared::plan::{Plan, Sharding};
 use shared::reduce::{Collect, Reducer, Sum};
 use shared::time::Millis;

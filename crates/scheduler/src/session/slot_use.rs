@@ -1,6 +1,6 @@
 //! The time that attempts spend in a worker's slots, for timelines. No decision depends on it.
 
-use shared::api::SpanKind;
+use http_api::SpanKind;
 use shared::ids::{AttemptId, JobId, WorkerId};
 use shared::time::Millis;
 use shared::wire::ResultBatch;

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use range_set_blaze::RangeSetBlaze;
 use scheduler::{Delta, JobEnd, JobKind, JobOutline};
-use shared::api::Language;
 use shared::ids::JobId;
+use shared::language::Language;
 use shared::plan::{Plan, Sharding};
 use shared::reduce::{Reducer, ReducerState, Sum};
 

@@ -2,14 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use http_api::WrongResults;
 use range_set_blaze::RangeSetBlaze;
 use scheduler::{
     DeviceIdentity, Effect, Event, Group, JobAssignment, JobEnd, JobKind, JobOutline, Network,
     Profile, Scheduler, SchedulerConfig,
 };
-use shared::api::{Language, WrongResults};
 use shared::ids::{AttemptId, JobId, Nonce, WorkerSessionId};
 use shared::job::{Policy, Redundancy};
+use shared::language::Language;
 use shared::plan::{Plan, Sharding};
 use shared::reduce::{Collect, Reducer, ReducerState};
 use shared::rng::ShardRandom;

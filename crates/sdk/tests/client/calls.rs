@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
+use http_api::{Health, JobStatus};
 use sdk::{CallError, Client, Host, Http, HttpOptions, Line, PollOptions};
 use serde_json::{Value, json};
-use shared::api::{Health, JobStatus};
 
 use crate::support::Server;
 

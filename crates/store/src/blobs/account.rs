@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use http_api::KeyStorage;
 use quota::Claim;
-use shared::api::KeyStorage;
 
 use super::error::BlobError;
 use super::handle::BlobStore;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use shared::api::{DISK_RESERVE_BYTES, disk_shortage};
+use http_api::{DISK_RESERVE_BYTES, disk_shortage};
 
 use super::free_space::{DiskShortage, FreeSpace};
 use super::usage::{Account, Held};

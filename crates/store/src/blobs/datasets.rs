@@ -5,9 +5,9 @@ use std::io;
 use std::sync::Arc;
 
 use datasets::{Options, Sink};
+use http_api::{DatasetItems, DatasetList, DatasetSummary, DatasetView};
 use memchr::memmem::Finder;
 use serde_json::Value;
-use shared::api::{DatasetItems, DatasetList, DatasetSummary, DatasetView};
 use shared::ids::{DatasetId, Digest32};
 use shared::limits::MAX_DATASET_FILES;
 use tempfile::TempDir;

@@ -4,8 +4,8 @@ use std::fs::File;
 use std::io::{self, Write};
 use std::sync::Arc;
 
+use http_api::FileStored;
 use ring::digest::{Context, SHA256};
-use shared::api::FileStored;
 use shared::ids::Digest32;
 use tempfile::NamedTempFile;
 

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use shared::api::{FileList, FileRow, FileStored, IsoTime};
+use http_api::{FileList, FileRow, FileStored, IsoTime};
 use shared::ids::{Digest32, JobId, ShardIndex};
 
 use super::draft::FileDraft;

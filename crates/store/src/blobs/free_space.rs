@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use shared::api::DISK_RESERVE_BYTES;
+use http_api::DISK_RESERVE_BYTES;
 
 /// Clients wait for space only if the disk had it this recently. Running jobs free space as their results are read, but
 /// a disk that stays full needs a person.

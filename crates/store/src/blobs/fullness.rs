@@ -2,9 +2,9 @@
 
 use std::sync::{Arc, PoisonError};
 
+use http_api::{StorageLimit, StorageMetrics};
 use quota::Claim;
 use scheduler::{Owner, QuotaExceeded};
-use shared::api::{StorageLimit, StorageMetrics};
 
 use super::budget::{Exhausted, Measurement};
 use super::error::BlobError;

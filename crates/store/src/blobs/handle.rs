@@ -7,8 +7,8 @@ use std::sync::atomic::AtomicUsize;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use http_api::{DatasetView, IsoTime, StorageMetrics};
 use quota::KeyedSemaphore;
-use shared::api::{DatasetView, IsoTime, StorageMetrics};
 use shared::ids::DatasetId;
 use shared::time::UnixMillis;
 use tempfile::TempDir;

@@ -1,10 +1,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use http_api::{DataFormat, DatasetSummary};
 use scheduler::{Delta, JobEnd};
-use shared::api::{DataFormat, DatasetSummary, Language};
 use shared::ids::{DatasetId, Digest32};
 use shared::job::{CheckRule, Data, JobFile, JobSpec, KnownResult, Program, Redundancy};
+use shared::language::Language;
 use shared::time::UnixMillis;
 
 use super::samples::{StoreLocation, delta, persist, sharded_job};

@@ -1,6 +1,6 @@
+use http_api::validation::{JobLimits, parse_run_js};
 use shared::group::GroupName;
 use shared::ids::{DatasetId, Digest32, JobId};
-use shared::job::{JobLimits, parse_run_js};
 use shared::time::UnixMillis;
 
 use super::samples::{StoreLocation, entry, invite, named};

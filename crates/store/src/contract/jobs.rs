@@ -1,8 +1,9 @@
+use http_api::validation::parse_add;
+use http_api::{ShardError, TaskBrief};
 use range_set_blaze::RangeSetBlaze;
 use scheduler::{Delta, Ending, JobEnd};
-use shared::api::{ShardError, TaskBrief};
 use shared::ids::{JobId, ShardIndex};
-use shared::job::{JobSpec, parse_add};
+use shared::job::JobSpec;
 use shared::reduce::ReducerState;
 use shared::wire::{ResultStatus, ShardResult};
 use tokio::sync::oneshot;

@@ -1,6 +1,6 @@
-use shared::api::KeyRole;
+use http_api::KeyRole;
+use setup::mnemonic::ClientKey;
 use shared::ids::Digest32;
-use shared::mnemonic::ClientKey;
 use shared::time::UnixMillis;
 
 use super::samples::{StoreLocation, sharded_job};

@@ -1,4 +1,4 @@
-use shared::api::RefusalReason;
+use http_api::RefusalReason;
 use shared::ids::Digest32;
 use shared::time::UnixMillis;
 use shared::wire::AdminPause;

@@ -1,6 +1,6 @@
 use scheduler::{Profile, Reputation, Strikes, TrustEvidence, TrustScope};
-use shared::api::Language;
 use shared::ids::Digest32;
+use shared::language::Language;
 
 use super::samples::{StoreLocation, entry, named};
 use crate::Admission;

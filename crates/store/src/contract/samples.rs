@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 
+use http_api::validation::{JobLimits, ProgramRequest, parse_run_js};
 use range_set_blaze::RangeSetBlaze;
 use scheduler::Delta;
 use shared::ids::{Digest32, JobId, ShardIndex, WorkerId};
-use shared::job::{InlineItems, JobLimits, JobSpec, ProgramRequest, parse_run_js};
+use shared::job::{InlineItems, JobSpec};
 use shared::time::UnixMillis;
 use shared::wire::{ResultStatus, ShardResult};
 use tokio::sync::oneshot;

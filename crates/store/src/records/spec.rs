@@ -8,7 +8,7 @@ use shared::group::GroupName;
 use shared::ids::{DatasetId, Digest32};
 use shared::job::{self, JobSpec};
 use shared::reduce::Reducer;
-use shared::{api, plan};
+use shared::{language, plan};
 
 use crate::error::{Corrupt, corrupt};
 
@@ -128,7 +128,7 @@ macro_rules! stored_enum {
     };
 }
 
-stored_enum!(api::Language: Javascript, Python, Wasm);
+stored_enum!(language::Language: Javascript, Python, Wasm);
 stored_enum!(plan::RandomMode: Seeded, System, Deterministic, SeededByItem, DeterministicByItem);
 stored_enum!(job::OnShardError: Fold, Fail, Skip, Record);
 stored_enum!(job::CheckRule: None, Quorum(devices: u8), Adaptive(rate: u16));
@@ -287,7 +287,7 @@ impl TryFrom<Program> for job::Program {
             time_zone: program.time_zone,
             locale: program.locale,
             memory_mb: program.memory_mb,
-            features: job::FeatureSet(program.features.unwrap_or(0)),
+            features: shared::features::FeatureSet(program.features.unwrap_or(0)),
             inline_items: program.inline_items.map(|it| job::InlineItems(it.into())),
         })
     }

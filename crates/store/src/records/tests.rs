@@ -1,12 +1,12 @@
 //! Golden bytes of every record version. A line of `golden.txt` is never changed once it has been released.
 
 use serde_json::{Value, json};
-use shared::api::Language;
 use shared::ids::{DatasetId, Digest32};
 use shared::job::{
     Access, CheckRule, Data, JobFile, KnownResult, OnShardError, Operands, Policy, Priority,
     Program, Redundancy, RunJs,
 };
+use shared::language::Language;
 use shared::plan::{Plan, RandomMode, Sharding};
 use shared::reduce::Reducer;
 use shared::wire::{ErrorText, ResultDetails, ResultStatus};

@@ -508,7 +508,7 @@ mod tests {
             ))
         };
         assert_eq!([first("data"), first("cancelled")], [report, "1"]);
-        let parse = |json: &str| serde_json::from_str::<shared::api::SessionReport>(json).unwrap();
+        let parse = |json: &str| serde_json::from_str::<http_api::SessionReport>(json).unwrap();
         assert_eq!(parse(&first("summary")), parse(report).summary());
         assert_eq!(
             text("SELECT concat_ws(' ', owner, bytes) FROM job_usage"),

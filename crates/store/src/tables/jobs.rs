@@ -1,7 +1,7 @@
 //! The queries and row mappings of jobs that both databases share. Each database keeps a job's shards in its own way.
 
+use http_api::TaskBrief;
 use range_set_blaze::RangeSetBlaze;
-use shared::api::TaskBrief;
 use shared::ids::JobId;
 use shared::job::JobSpec;
 use shared::time::UnixMillis;

@@ -1,6 +1,6 @@
 //! The table of named API keys.
 
-use shared::mnemonic::ClientKey;
+use setup::mnemonic::ClientKey;
 
 use super::backend::{KEYS, SqlStore};
 use crate::error::{StoreFuture, corrupt};

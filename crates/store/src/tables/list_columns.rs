@@ -1,7 +1,7 @@
 //! Denormalised columns that let list queries avoid reading large values. They hold a job's name and session, taken
 //! from its specification, and the summary of a client's progress report.
 
-use shared::api::SessionReport;
+use http_api::SessionReport;
 use shared::job::JobSpec;
 
 use crate::records::decode_spec;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use shared::api::LogLine;
+use http_api::LogLine;
 use shared::ids::JobId;
 
 use super::backend::SqlStore;

@@ -1,6 +1,6 @@
 //! The table of refusals.
 
-use shared::api::{IsoTime, Refusal};
+use http_api::{IsoTime, Refusal};
 use shared::group::GroupName;
 use shared::ids::WorkerId;
 use shared::time::UnixMillis;

@@ -11,10 +11,10 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64URL;
 use hmac::{Hmac, KeyInit, Mac};
 use serde_json::{Value, json};
+use setup::secrets::Secrets;
 use sha2::Sha256;
 use shared::envelope::vectors::KEYS_JSON;
 use shared::ids::Digest32;
-use shared::secrets::Secrets;
 use tempfile::TempDir;
 use testkit::{ApiClient, Browser, BrowserKind, ServerProcess, ServerSetup, WorkerTab, artifacts};
 

@@ -4,7 +4,7 @@
 use std::process::{Command, Output, Stdio};
 
 use anyhow::{Context, Result};
-use shared::api::RunJsRequest;
+use http_api::RunJsRequest;
 use testkit::{ServerProcess, artifacts};
 
 use crate::cluster::{Cluster, KEY};

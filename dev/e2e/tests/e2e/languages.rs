@@ -5,8 +5,8 @@ use std::io::Write;
 use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
+use http_api::ResultLine;
 use serde_json::json;
-use shared::api::ResultLine;
 use testkit::{BrowserKind, WorkerTab};
 use zip::ZipWriter;
 use zip::write::SimpleFileOptions;

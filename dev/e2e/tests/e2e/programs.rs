@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use anyhow::{Result, bail};
-use shared::api::ItemError;
+use http_api::ItemError;
 use shared::ids::Digest32;
 use shared::plan::{Plan, Sharding};
 use shared::wire::{RejectionReason, ShardResult, ToServer};

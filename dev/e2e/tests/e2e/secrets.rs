@@ -36,7 +36,7 @@ fn exchange(server: &ServerProcess, head: &str, body: &str) -> Result<String> {
 /// Returns ordinary requests, and requests that carry a secret in the wrong place, as head and body.
 fn requests(invite: &Value, job: &str) -> Vec<(String, String)> {
     let token = invite["inviteToken"].as_str().unwrap_or_default();
-    let words = shared::mnemonic::to_words(KEY).unwrap().replace(' ', "%20");
+    let words = setup::mnemonic::to_words(KEY).unwrap().replace(' ', "%20");
     let gets = [
         "/",
         "/client",

@@ -1,6 +1,6 @@
 //! Env files, as written by operators and by other programs.
 
-use shared::env_file;
+use setup::env_file;
 
 use super::{numbered, owned};
 use crate::Target;
@@ -14,14 +14,14 @@ pub(super) const TARGET: Target = Target {
 };
 
 fn run(file: &[u8]) {
-    let text = shared::encoding::text(file).unwrap_or_default();
+    let text = http_api::encoding::text(file).unwrap_or_default();
     let Ok(pairs) = env_file::parse(&text) else {
         return;
     };
     for (name, value) in &pairs {
         assert!(!name.is_empty() && !value.contains('\n'), "{name:?}");
         let _ = env_file::without_quotes(value);
-        let _ = shared::spelling::probably_meant(name, ["PORT", "CLIENT_API_KEY", "TRUST_PROXY"]);
+        let _ = http_api::spelling::probably_meant(name, ["PORT", "CLIENT_API_KEY", "TRUST_PROXY"]);
     }
 }
 

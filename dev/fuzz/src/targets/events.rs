@@ -1,6 +1,6 @@
 //! Server-Sent Events, split into arbitrary chunks.
 
-use shared::sse::Parser;
+use http_api::sse::Parser;
 
 use super::owned;
 use crate::Target;

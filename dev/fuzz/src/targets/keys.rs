@@ -3,8 +3,8 @@
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use serde_json::Value;
+use setup::mnemonic::{self, ClientKey};
 use shared::envelope::VerifyingKey;
-use shared::mnemonic::{self, ClientKey};
 
 use super::{owned, runs_slow_checks};
 use crate::Target;

@@ -1,11 +1,16 @@
-//! Purity check: `shared` and `scheduler` use no runtime, clock or random source.
+//! Purity check: `shared`, `http-api`, `setup` and `scheduler` use no runtime, clock or random source.
 //!
 //! Their dependency lists enforce most of this; this rule covers the rest and gives the reason. Modules under
 //! `#[cfg(test)]` are exempt, whether in their own files or at the end of one.
 
 use super::{File, numbered};
 
-const ROOMS: [&str; 2] = ["shared/src/", "crates/scheduler/src/"];
+const ROOMS: [&str; 4] = [
+    "shared/src/",
+    "crates/api/src/",
+    "crates/setup/src/",
+    "crates/scheduler/src/",
+];
 
 /// Identifiers banned in pure crates, each with the advice to show.
 const BANNED: [(&str, &str); 9] = [

@@ -4,7 +4,7 @@ use axum::Json;
 use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
-use shared::api::{ControlState, JobCreated};
+use http_api::{ControlState, JobCreated};
 use shared::ids::JobId;
 use store::{JobRemoval, Reopening};
 

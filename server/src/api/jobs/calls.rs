@@ -11,11 +11,12 @@ use axum::extract::{Query, Request, State};
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use futures_util::{StreamExt, TryStreamExt, stream};
+use http_api::validation::ProgramRequest;
+use http_api::{CALLS_CONTENT_TYPE, CallsRequest, JobCreated};
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
-use shared::api::{CALLS_CONTENT_TYPE, CallsRequest, JobCreated};
 use shared::ids::{Digest32, JobId};
-use shared::job::{InlineItems, ProgramRequest};
+use shared::job::InlineItems;
 
 use super::results::flag;
 use super::run;

@@ -5,8 +5,8 @@ use std::time::Duration;
 use axum::Json;
 use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, State};
+use http_api::{ControlState, Controlled, JobState, Stopped};
 use scheduler::Command;
-use shared::api::{ControlState, Controlled, JobState, Stopped};
 use shared::ids::{ClientSessionId, JobId};
 use store::StoreError;
 

@@ -10,13 +10,13 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, Query, State};
-use scheduler::Ending;
-use serde_json::value::RawValue;
-use serde_json::{Map, Value, json};
-use shared::api::{
+use http_api::{
     ControlState, ExecutionModel, IsoTime, JobStatus, ReducerView, RunEnvelope, ShardConfig,
     ShardContext,
 };
+use scheduler::Ending;
+use serde_json::value::RawValue;
+use serde_json::{Map, Value, json};
 use shared::job::RunJs;
 use shared::plan::Sharding;
 use shared::time::UnixMillis;

@@ -5,7 +5,7 @@ use std::collections::HashMap;
 
 use axum::Json;
 use axum::extract::{Query, State};
-use shared::api::{ControlState, IsoTime, JobList, JobState, JobStatus, TaskView};
+use http_api::{ControlState, IsoTime, JobList, JobState, JobStatus, TaskView};
 use shared::ids::JobId;
 use store::{JobHeader, ListScope, Outcome, StoredJob};
 

@@ -1,8 +1,8 @@
 //! The check for integers in `args` that parsing would round.
 
+use http_api::long_integer;
 use serde::Deserialize;
 use serde_json::value::RawValue;
-use shared::api::long_integer;
 
 use crate::http::problem::ApiError;
 

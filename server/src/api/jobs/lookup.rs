@@ -2,7 +2,7 @@
 
 use axum::extract::Path;
 use axum::extract::rejection::PathRejection;
-use shared::api::JobState;
+use http_api::JobState;
 use shared::ids::JobId;
 use store::{Ownership, StoredJob, Viewer};
 

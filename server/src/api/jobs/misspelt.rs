@@ -2,8 +2,8 @@
 //!
 //! Other unknown fields are ignored, because programs may send fields of their own.
 
+use http_api::spelling::probably_meant;
 use serde_json::{Map, Value};
-use shared::spelling::probably_meant;
 
 /// Top-level fields of the request.
 const OF_JOB: &[&str] = &[

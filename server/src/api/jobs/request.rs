@@ -5,8 +5,9 @@ use std::collections::HashMap;
 use axum::Json;
 use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, Query, State};
-use shared::api::{Args, Language, ReducerView, RedundancyName, Requires, RunRequest};
+use http_api::{Args, ReducerView, RedundancyName, Requires, RunRequest};
 use shared::job::{CheckRule, JobSpec, PROGRAM_FILE, Program, Redundancy, RunJs, WHEELS};
+use shared::language::Language;
 
 use super::results::flag;
 use super::{lookup, missing_inputs};
@@ -75,7 +76,7 @@ fn of_program(program: &Program) -> RunRequest {
         let hash = file.hash.to_string();
         if name == PROGRAM_FILE {
             request.code = None;
-            request.command = shared::job::command_in(program.run.code.as_str());
+            request.command = http_api::validation::command_in(program.run.code.as_str());
             request.program = Some(hash);
         } else if name.starts_with(WHEELS) {
             request.packages.push(hash);

@@ -3,9 +3,11 @@
 use axum::Json;
 use axum::extract::State;
 use axum::http::StatusCode;
+use http_api::validation::{Found, ProgramRequest, Source};
+use http_api::{ControlState, JobCreated};
 use serde_json::Value;
-use shared::api::{ControlState, JobCreated, Language};
-use shared::job::{Found, JobSpec, ProgramRequest, Source};
+use shared::job::JobSpec;
+use shared::language::Language;
 use shared::limits::MAX_PROGRAM_BYTES;
 use store::blobs::{ReadableFile, ReadableFiles, Reader};
 use store::random;
@@ -123,8 +125,8 @@ async fn read_program(file: &ReadableFile, language: Language) -> Result<String,
         ))
     })?;
     let text = match language {
-        Language::Python => shared::encoding::python_source(&bytes),
-        Language::Javascript | Language::Wasm => shared::encoding::text(&bytes),
+        Language::Python => http_api::encoding::python_source(&bytes),
+        Language::Javascript | Language::Wasm => http_api::encoding::text(&bytes),
     };
     let text =
         text.map_err(|error| ApiError::BadRequest(format!("Cannot read the program: {error}.")))?;

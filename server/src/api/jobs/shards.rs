@@ -5,7 +5,7 @@ use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, State};
 use axum::http::HeaderMap;
 use axum::response::{IntoResponse, Response};
-use shared::api::{CallException, IsoTime, JobShards, ShardCounts};
+use http_api::{CallException, IsoTime, JobShards, ShardCounts};
 use shared::ids::JobId;
 use shared::plan::Plan;
 use store::{ReportDetail, Viewer, shards_between};

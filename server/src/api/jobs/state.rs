@@ -1,11 +1,11 @@
 //! Client view of a job's state: from the scheduler while it runs, from the database afterwards.
 
-use scheduler::{Ending, JobProgress};
-use serde_json::value::{RawValue, to_raw_value};
-use shared::api::{
+use http_api::{
     Checked, ControlState, ItemsResult, JobCondition, JobState, JobStatus, ReducedResult,
     RunEnvelope, ShardFailure, TaskView, hints, unit_name,
 };
+use scheduler::{Ending, JobProgress};
+use serde_json::value::{RawValue, to_raw_value};
 use shared::browser::Incompatibility;
 use shared::ids::JobId;
 use shared::job::{JobSpec, OnShardError, RunJs};

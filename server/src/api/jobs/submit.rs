@@ -3,10 +3,11 @@
 use axum::Json;
 use axum::extract::State;
 use axum::http::StatusCode;
+use http_api::validation::{parse_add, parse_run_js};
+use http_api::{AddCreated, ControlState, JobCreated, JobStatus};
 use serde::Serialize;
-use shared::api::{AddCreated, ControlState, JobCreated, JobStatus};
 use shared::ids::{ClientSessionId, JobId};
-use shared::job::{JobSpec, Program, advice, downgrade, parse_add, parse_run_js};
+use shared::job::{JobSpec, Program, advice, downgrade};
 use shared::plan::Plan;
 use store::blobs::ReadableFiles;
 use store::{NewJob, ReusedResults, Reusing, random};

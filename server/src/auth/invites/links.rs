@@ -2,7 +2,7 @@
 //!
 //! They are guessable in principle, so lookups are rate-limited (`limits`). The database maps them to invites.
 
-use shared::mnemonic;
+use setup::mnemonic;
 use store::{InviteLink, random};
 
 use crate::limits::input::MAX_TYPED_BYTES;

@@ -1,6 +1,6 @@
 //! A newly issued invite and its URLs.
 
-use shared::qr;
+use setup::qr;
 use shared::time::UnixMillis;
 use store::InviteToken;
 

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
+use http_api::SpanKind;
 use scheduler::{Contribution, Delta, Ending, Scheduler, ShardResults, SlotUse};
-use shared::api::SpanKind;
 use shared::ids::{JobId, WorkerId};
 use shared::wire::Totals;
 use store::{EndedJob, EndedJobs, StoredJob};

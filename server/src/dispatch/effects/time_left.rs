@@ -3,8 +3,8 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use http_api::CallCounts;
 use scheduler::Scheduler;
-use shared::api::CallCounts;
 use shared::ids::{ClientSessionId, JobId};
 use shared::time::Millis;
 

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use http_api::JobCondition;
 use scheduler::{JobProgress, Scheduler, WorkerView};
-use shared::api::JobCondition;
 use shared::group::GroupName;
 use shared::ids::{Digest32, JobId, ScriptId};
 use shared::job::{JobSpec, SharedText};

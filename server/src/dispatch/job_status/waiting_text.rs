@@ -1,9 +1,10 @@
 //! The field `waiting`: the reason why a job is blocked, with its details and its remedy, in words for people.
 
+use http_api::{Checked, WaitReason};
 use scheduler::{BlockedReason, JobProgress, JobView};
-use shared::api::{Checked, Language, WaitReason};
 use shared::browser::is_timeout;
 use shared::job::Access;
+use shared::language::Language;
 
 use super::Blocker;
 

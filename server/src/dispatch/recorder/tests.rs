@@ -2,13 +2,14 @@
 
 use std::collections::VecDeque;
 
+use http_api::{LossCause, Timeline};
 use scheduler::{
     Command, DeviceIdentity, Environment, Event, JobKind, JobOutline, Network, Profile,
     SchedulerConfig, WorkerStatus,
 };
-use shared::api::{Language, LossCause, Timeline};
 use shared::ids::{Nonce, WorkerSessionId};
 use shared::job::Policy;
+use shared::language::Language;
 use shared::plan::{Plan, Sharding};
 use shared::reduce::{Reducer, Sum};
 use shared::time::UnixMillis;

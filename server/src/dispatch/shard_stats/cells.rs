@@ -3,8 +3,8 @@
 // The map is built as results are stored. Building it on request would take time that grows with the job, and could not
 // tell which worker computed which shard.
 
+use http_api::ShardMap;
 use range_set_blaze::RangeSetBlaze;
-use shared::api::ShardMap;
 
 /// In jobs of up to this many shards, each shard has its own cell.
 const MAX_SINGLE: u64 = 10_000;

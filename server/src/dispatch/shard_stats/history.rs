@@ -1,6 +1,6 @@
 //! Time series of a job's progress. When it is full, every second point is dropped and the sampling interval doubles.
 
-use shared::api::{JsNumber, ShardHistory, ShardPoint};
+use http_api::{JsNumber, ShardHistory, ShardPoint};
 use shared::reduce::{Reducer, ReducerState};
 use shared::time::UnixMillis;
 

@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use shared::api::Activity;
+use http_api::Activity;
 use shared::time::Millis;
 
 /// Length of one interval in milliseconds, and the number kept: five minutes in total.

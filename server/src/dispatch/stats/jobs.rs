@@ -6,8 +6,8 @@
 
 use std::collections::VecDeque;
 
+use http_api::{IsoTime, JobCondition, JobCounters, JobMetrics, JobStatus, ShardProgress};
 use scheduler::{Ending, JobProgress};
-use shared::api::{IsoTime, JobCondition, JobCounters, JobMetrics, JobStatus, ShardProgress};
 use shared::ids::{JobId, WorkerId};
 use shared::plan::Plan;
 use shared::time::UnixMillis;
@@ -274,9 +274,8 @@ const fn whole(plan: Plan) -> Option<()> {
 
 #[cfg(test)]
 mod tests {
+    use http_api::TaskBrief;
     use shared::plan::Sharding;
-
-    use shared::api::TaskBrief;
 
     use super::*;
 

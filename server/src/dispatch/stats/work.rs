@@ -1,7 +1,7 @@
 //! Counters of completed work, by kind.
 
+use http_api::{TaskBrief, WorkCounts, WorkerMetrics, WorkerTotals};
 use scheduler::Contribution;
-use shared::api::{TaskBrief, WorkCounts, WorkerMetrics, WorkerTotals};
 use shared::plan::Plan;
 
 /// Work counters, with the run time in microseconds so that rounding errors do not add up.

@@ -7,11 +7,11 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use scheduler::{Contribution, WorkerView};
-use shared::api::{
+use http_api::{
     Capabilities, IsoTime, JsNumber, TaskBrief, WorkerCondition, WorkerMetrics, WorkerPresence,
     WorkersMetrics,
 };
+use scheduler::{Contribution, WorkerView};
 use shared::ids::WorkerId;
 use shared::plan::Plan;
 use shared::time::{Millis, UnixMillis};
@@ -260,7 +260,7 @@ fn resource_score(device: &DeviceFacts, slots: u16) -> f64 {
 
 #[cfg(test)]
 mod tests {
-    use shared::api::WorkCounts;
+    use http_api::WorkCounts;
     use shared::plan::Sharding;
 
     use super::*;

@@ -5,7 +5,7 @@ use std::path::Path;
 use server::Server;
 use server::config::{Config, Given, settings};
 use server::secrets::ServerSecrets;
-use shared::secrets::Secrets;
+use setup::secrets::Secrets;
 use tempfile::TempDir;
 use tokio::net::TcpListener;
 use tokio::task::JoinHandle;

@@ -4,7 +4,7 @@ use std::rc::Rc;
 
 use js_sys::Promise;
 use serde::Deserialize;
-use shared::api::WorkerEntry;
+use shared::entry::WorkerEntry;
 use shared::envelope::{KeyRing, VerifyingKey};
 use shared::wire::Credential;
 use wasm_bindgen::prelude::*;
@@ -31,7 +31,7 @@ extern "C" {
     fn report_refusal(reason: &str, detail: &str, token: Option<String>);
 }
 
-/// The fields of [`shared::api::PublicConfig`] that a worker needs.
+/// The fields of `http_api::PublicConfig` that a worker needs.
 #[derive(Default, Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct KeyConfig {

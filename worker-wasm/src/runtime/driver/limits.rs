@@ -1,7 +1,8 @@
 //! The daily data limit, and the status that tells the server about it and about the executors.
 
+use shared::features::FeatureSet;
 use shared::ids::Digest32;
-use shared::job::{FeatureSet, environment_id, file_list_id};
+use shared::job::{environment_id, file_list_id};
 use shared::limits::MAX_STATUS_ENTRIES;
 use shared::session::Input;
 use shared::time::Reading;

@@ -1,9 +1,9 @@
 //! The scripts that the page lists: their purpose and progress, their source, and their refusal.
 
 use js_sys::{Array, Object, Reflect};
-use shared::api::Language;
 use shared::ids::JobId;
 use shared::job::read_file_list;
+use shared::language::Language;
 use shared::session::Input;
 use shared::time::{Millis, Reading};
 use shared::wire::{Briefing, BriefingRequest};

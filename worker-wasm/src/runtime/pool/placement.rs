@@ -1,6 +1,6 @@
 //! The choice of an executor for new work.
 
-use shared::api::Language;
+use shared::language::Language;
 use shared::time::Millis;
 
 use super::executor::Executor;

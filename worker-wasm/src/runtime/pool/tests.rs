@@ -2,6 +2,9 @@
 
 use std::rc::Rc;
 
+use shared::envelope::Tries;
+use shared::ids::Nonce;
+use shared::language::Language;
 use shared::wire::ResultStatus;
 
 use super::crashes::{FIRST_ISOLATION, MAX_BLAMED, MAX_UNBLAMED};
@@ -10,9 +13,6 @@ use super::executor::{LOAD_TIMEOUT_MS, MAX_ROWS};
 use super::*;
 use crate::runtime::report::Outcome;
 use crate::runtime::work::Shard;
-use shared::api::Language;
-use shared::envelope::Tries;
-use shared::ids::Nonce;
 
 mod running_out;
 mod sessions;

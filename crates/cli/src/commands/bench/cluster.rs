@@ -2,10 +2,10 @@
 
 use std::time::Instant;
 
+use http_api::{ReducerView, RunJsRequest};
 use sdk::views::{JobView, RunView, WithJson, WorkerListView};
 use sdk::{Client, JobAction, PollOptions};
 use serde_json::Value;
-use shared::api::{ReducerView, RunJsRequest};
 use shared::plan::{Plan, Sharding};
 use shared::reduce::Parameter;
 

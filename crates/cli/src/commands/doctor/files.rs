@@ -4,8 +4,8 @@
 
 use std::path::{Path, PathBuf};
 
-use shared::env_file;
-use shared::secrets::{CLIENT_KEY, PUBLIC_KEY};
+use setup::env_file;
+use setup::secrets::{CLIENT_KEY, PUBLIC_KEY};
 
 use crate::connection::settings;
 use crate::terminal::failure::Failure;
@@ -79,7 +79,7 @@ impl Files {
     /// Adds a file as a source. A missing or unreadable file counts as empty.
     fn add_found(&mut self, path: &Path) {
         let bytes = std::fs::read(path).unwrap_or_default();
-        let text = shared::encoding::text(&bytes).unwrap_or_default();
+        let text = http_api::encoding::text(&bytes).unwrap_or_default();
         let pairs = env_file::parse(&text).unwrap_or_default();
         let pairs = pairs.into_iter().map(owned).collect();
         self.add(path.display().to_string(), false, pairs);

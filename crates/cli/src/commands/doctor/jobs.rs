@@ -6,13 +6,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
+use http_api::{ClusterMetrics, JobShards, PackageList, ReducerView, RunRequest, ShardWorker};
 use sdk::views::{CreatedView, JobView, WorkerListView, WorkerView};
 use sdk::{Client, JobAction};
 use serde::de::DeserializeOwned;
-use shared::api::{
-    ClusterMetrics, JobShards, Language, PackageList, ReducerView, RunRequest, ShardWorker,
-};
 use shared::job::OnShardError;
+use shared::language::Language;
 use ureq::http::Method;
 
 use super::browsers::{Browsers, Outcome};

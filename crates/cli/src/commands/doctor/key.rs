@@ -1,8 +1,8 @@
 //! The client key check.
 
+use http_api::AuthCheck;
 use sdk::{Host, Reply};
-use shared::api::AuthCheck;
-use shared::mnemonic::ClientKey;
+use setup::mnemonic::ClientKey;
 
 use super::files::Files;
 use super::finding::Finding;

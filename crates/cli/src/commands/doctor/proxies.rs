@@ -5,8 +5,8 @@
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpStream};
 
+use http_api::{Connection, ProxiesTrusted};
 use sdk::Host;
-use shared::api::{Connection, ProxiesTrusted};
 
 use super::finding::Finding;
 use super::key::Accepted;

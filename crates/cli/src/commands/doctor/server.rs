@@ -1,7 +1,7 @@
 //! The server and database checks, including the base path.
 
+use http_api::{Health, PublicConfig, check_server_revision};
 use sdk::{Host, Reply};
-use shared::api::{Health, PublicConfig, check_server_revision};
 
 use super::finding::Finding;
 use crate::commands::doctor::probe::Probe;

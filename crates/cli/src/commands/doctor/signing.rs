@@ -2,7 +2,7 @@
 
 use std::fmt::Display;
 
-use shared::api::PublicConfig;
+use http_api::PublicConfig;
 use shared::envelope::VerifyingKey;
 
 use super::files::Files;
@@ -61,15 +61,15 @@ pub(super) fn short(kid: &impl Display) -> String {
 
 #[cfg(test)]
 mod tests {
-    use shared::api::CustomJobLimits;
+    use http_api::CustomJobLimits;
+    use setup::secrets::Secrets;
     use shared::ids::Digest32;
-    use shared::secrets::Secrets;
 
     use super::*;
 
     fn config(key: &str, kid: Digest32) -> PublicConfig {
         PublicConfig {
-            api_revision: shared::api::API_REVISION,
+            api_revision: http_api::API_REVISION,
             job_signing_public_key_spki_b64: key.into(),
             job_signing_key_id: kid,
             previous_job_signing_public_key_spki_b64: None,

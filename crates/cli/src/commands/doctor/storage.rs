@@ -1,8 +1,8 @@
 //! The part of the `store` check that needs a key: whether the storage quota has room.
 
+use http_api::byte_size::bytes;
+use http_api::{AuthCheck, ClusterMetrics};
 use sdk::Host;
-use shared::api::{AuthCheck, ClusterMetrics};
-use shared::byte_size::bytes;
 
 use super::finding::Finding;
 use super::key::Accepted;

@@ -8,8 +8,8 @@ use std::fs::File;
 use std::path::Path;
 
 use datasets::{DatasetError, Header, Options, Totals};
+use http_api::{ColumnType, DataFormat, DatasetSummary};
 use serde_json::Value;
-use shared::api::{ColumnType, DataFormat, DatasetSummary};
 
 use super::gradebook;
 use crate::job::advice;

@@ -1,10 +1,11 @@
 //! The flags of `cluster run-js`, and the request built from them. Scripts match these error messages.
 
+use http_api::RunJsRequest;
+use http_api::validation::JobRequestError;
 use serde_json::{Value, json};
-use shared::api::RunJsRequest;
 use shared::caption::JobPurpose;
 use shared::group::GroupName;
-use shared::job::{Access, JobRequestError};
+use shared::job::Access;
 use shared::plan::{Plan, PlanError, Sharding};
 use shared::reduce;
 
@@ -156,7 +157,7 @@ pub(super) fn read(args: &ScriptArgs) -> Result<RunJsRequest<Value>, Failure> {
 
 fn code(args: &ScriptArgs) -> Result<String, Failure> {
     match (args.file.as_deref(), args.code.as_deref()) {
-        (Some(path), None) => text_file::read(path, shared::encoding::text).map_err(|error| {
+        (Some(path), None) => text_file::read(path, http_api::encoding::text).map_err(|error| {
             Failure::message(format!("Failed to read script file '{path}': {error}"))
         }),
         (None, Some(code)) => Ok(code.to_owned()),

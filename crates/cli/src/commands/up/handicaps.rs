@@ -46,8 +46,8 @@ fn new_notes(workers: &[WorkerView], reported: &mut BTreeSet<String>) -> Vec<Str
 
 #[cfg(test)]
 mod tests {
+    use http_api::DeviceHandicap;
     use serde_json::{from_value, json};
-    use shared::api::DeviceHandicap;
     use shared::handicap::Handicap;
 
     use super::*;

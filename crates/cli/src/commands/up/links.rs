@@ -1,9 +1,9 @@
 //! The links of a local cluster, and how they are shown.
 
+use http_api::{InviteCreated, InviteRequest};
 use sdk::{Client, PublicUrl};
 use serde_json::json;
-use shared::api::{InviteCreated, InviteRequest};
-use shared::qr;
+use setup::qr;
 
 use crate::commands::invite::{is_loopback_url, shortest_url};
 use crate::local::local_cluster::Server;

@@ -2,8 +2,8 @@
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
+use http_api::{ControlState, JobList, JobState, TaskView};
 use sdk::{CallError, Client};
-use shared::api::{ControlState, JobList, JobState, TaskView};
 use shared::group::LOCAL_GROUP;
 use shared::time::UnixMillis;
 

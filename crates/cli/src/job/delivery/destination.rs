@@ -3,8 +3,8 @@
 use std::path::{Path, PathBuf};
 
 use datasets::export::TableFormat;
+use http_api::{CommandFields, RESULT_FORMATS};
 use indicatif::HumanCount;
-use shared::api::{CommandFields, RESULT_FORMATS};
 use shared::limits::{MAX_ARCHIVE_ITEMS, MAX_SHEET_ROWS, MAX_TABLE_COLUMNS};
 use shared::outputs::{Layout, NameTemplate};
 

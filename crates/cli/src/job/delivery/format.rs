@@ -4,7 +4,7 @@ use std::fmt;
 use std::path::Path;
 use std::str::FromStr;
 
-use shared::api::RESULT_FORMATS;
+use http_api::RESULT_FORMATS;
 
 /// One of [`RESULT_FORMATS`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

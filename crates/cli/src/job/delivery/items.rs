@@ -1,8 +1,8 @@
 //! A job's items, fetched from its dataset page by page.
 
+use http_api::TaskView;
 use sdk::{CallError, Client};
 use serde_json::value::RawValue;
-use shared::api::TaskView;
 
 use crate::terminal::failure::Failure;
 use crate::terminal::output;

@@ -6,10 +6,10 @@ use std::path::Path;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use datasets::export::JsonKind;
+use http_api::{CommandFields, ResultsEnd};
 use sdk::Client;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
-use shared::api::{CommandFields, ResultsEnd};
 
 use super::downloads::{Downloads, Json, WriteError, write_text};
 use super::partial_file::PartialFile;

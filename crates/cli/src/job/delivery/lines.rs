@@ -3,9 +3,9 @@
 use std::io::{self, Read, Write};
 
 use datasets::export::JsonKind;
+use http_api::ResultLine;
 use sdk::{Client, Line};
 use serde_json::json;
-use shared::api::ResultLine;
 use shared::outputs;
 
 use super::downloads::{Downloads, Json, WriteError, spooled};

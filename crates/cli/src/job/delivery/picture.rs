@@ -4,8 +4,8 @@ use std::io::{self, Write};
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
+use http_api::ResultLine;
 use serde::Deserialize;
-use shared::api::ResultLine;
 
 use super::downloads::{Downloads, WriteError, spooled};
 

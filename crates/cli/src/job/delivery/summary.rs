@@ -1,7 +1,8 @@
 //! The summary printed after the results: failed items and likely mistakes.
 
+use http_api::{ResultLine, ResultsEnd, ResultsSummary};
 use serde_json::value::RawValue;
-use shared::api::{Language, ResultLine, ResultsEnd, ResultsSummary};
+use shared::language::Language;
 
 use crate::job::job_status;
 use crate::terminal::failure::{Failure, Reason};

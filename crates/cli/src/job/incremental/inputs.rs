@@ -2,8 +2,8 @@
 
 use sdk::Client;
 use serde::{Deserialize, Serialize};
-use shared::api::Language;
 use shared::ids::Digest32;
+use shared::language::Language;
 use ureq::http::Method;
 
 use crate::job::program::Program;

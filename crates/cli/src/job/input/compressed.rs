@@ -4,8 +4,8 @@ use std::fs::File;
 use std::io::{self, Cursor, Read, Seek};
 use std::path::Path;
 
+use http_api::UploadLimits;
 use sdk::ReadOptions;
-use shared::api::UploadLimits;
 
 use super::{STDIN, local_table};
 use crate::connection::key_search::KeySearch;

@@ -5,9 +5,9 @@ use std::fs;
 use std::path::{self, Component, Path, PathBuf};
 
 use glob::Pattern;
+use http_api::UploadLimits;
 use sdk::Client;
 use serde_json::json;
-use shared::api::UploadLimits;
 use shared::ids::Digest32;
 
 use super::directory::{files_in, name_in};

@@ -6,8 +6,8 @@ use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::thread;
 
+use http_api::{FileList, UploadLimits};
 use sdk::{Client, FileDigest};
-use shared::api::{FileList, UploadLimits};
 use shared::ids::Digest32;
 use ureq::http::Method;
 

@@ -3,8 +3,8 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use http_api::DataFormat;
 use sdk::ReadOptions;
-use shared::api::DataFormat;
 
 use super::files::NamesFrom;
 use super::{InputArgs, STDIN, local_table};

@@ -9,9 +9,9 @@ use std::path::Path;
 
 use datasets::{DatasetError, Options, Sink};
 use flate2::read::MultiGzDecoder;
+use http_api::DatasetSummary;
 use sdk::ReadOptions;
 use serde_json::value::RawValue;
-use shared::api::DatasetSummary;
 
 /// The server applies its own, lower limit when the items are uploaded.
 const MAX_ITEM_BYTES: usize = 16 << 20;

@@ -9,9 +9,9 @@ use std::io::{self, BufWriter, Read, Seek, Write};
 use std::path::{Path, PathBuf};
 
 use datasets::{DatasetError, Options};
+use http_api::{Column, ColumnType, DataFormat, DatasetSummary};
 use percent_encoding::percent_decode_str;
 use serde_json::json;
-use shared::api::{Column, ColumnType, DataFormat, DatasetSummary};
 
 use super::directory::files_in;
 use super::local_table::{self, Cells};

@@ -5,8 +5,8 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::path::Path;
 
 use datasets::Options;
+use http_api::{Column, ColumnType};
 use sdk::ReadOptions;
-use shared::api::{Column, ColumnType};
 
 use super::local_table::{self, Cells};
 use crate::terminal::failure::Failure;

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use shared::api::{Column, DataFormat, DatasetView};
+use http_api::{Column, DataFormat, DatasetView};
 
 use super::parquet_parts;
 use crate::job::advice;

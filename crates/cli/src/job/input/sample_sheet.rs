@@ -7,9 +7,9 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 use datasets::DatasetError;
+use http_api::{ColumnType, DatasetSummary, UploadLimits};
 use sdk::{Client, ReadOptions};
 use serde_json::json;
-use shared::api::{ColumnType, DatasetSummary, UploadLimits};
 use shared::ids::Digest32;
 
 use super::item_list::{ItemList, upload_files};

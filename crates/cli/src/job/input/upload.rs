@@ -3,8 +3,8 @@
 use std::io::{self, Read};
 use std::path::Path;
 
+use http_api::{Column, DataFormat, DatasetItems, DatasetView, UploadLimits};
 use sdk::{CallError, Client, ReadOptions};
-use shared::api::{Column, DataFormat, DatasetItems, DatasetView, UploadLimits};
 use shared::ids::{DatasetId, Digest32};
 use ureq::http::Method;
 

@@ -5,9 +5,9 @@ use std::io::{BufWriter, Write};
 use std::path::Path;
 use std::sync::Arc;
 
+use http_api::{ResultLine, is_same_note_kind};
 use sdk::{Client, JobAction};
 use serde::Deserialize;
-use shared::api::{ResultLine, is_same_note_kind};
 
 use super::changes::{Changes, Report};
 use super::layout::Layout;

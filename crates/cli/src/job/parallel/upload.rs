@@ -6,9 +6,9 @@ use std::path::{Path, PathBuf};
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
+use http_api::{DataFormat, UploadLimits};
 use sdk::{Client, ReadOptions};
 use serde_json::{Map, Value, json};
-use shared::api::{DataFormat, UploadLimits};
 use shared::ids::DatasetId;
 
 use super::task::Task;

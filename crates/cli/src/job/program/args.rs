@@ -1,8 +1,8 @@
 //! `--arg` and `--args-json`: the program's `args` object.
 
 use datasets::{may_be_version, text_note, typed_value};
+use http_api::Args;
 use serde_json::{Value, json};
-use shared::api::Args;
 
 use crate::job::{json_arg, run_notes};
 use crate::terminal::failure::Failure;

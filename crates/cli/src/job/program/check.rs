@@ -1,8 +1,9 @@
 //! The server's checks of a submission, made before anything is uploaded or tried.
 
+use http_api::validation::{JobLimits, ProgramRequest};
+use http_api::{RunRequest, UploadLimits, size_remedy};
 use indicatif::HumanCount;
-use shared::api::{Language, RunRequest, UploadLimits, size_remedy};
-use shared::job::{JobLimits, ProgramRequest};
+use shared::language::Language;
 use shared::limits::MAX_PROGRAM_BYTES;
 
 use super::Program;

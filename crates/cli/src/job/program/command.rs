@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use shared::api::{CommandFields, Language, RunRequest, Stdin};
+use http_api::{CommandFields, RunRequest, Stdin};
+use shared::language::Language;
 
 use super::ProgramArgs;
 use crate::terminal::failure::Failure;

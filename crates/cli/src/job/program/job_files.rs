@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
 
+use http_api::RunRequest;
 use indicatif::HumanCount;
 use sdk::FileDigest;
-use shared::api::RunRequest;
 use tempfile::NamedTempFile;
 
 use super::packs::is_listable;

@@ -10,8 +10,8 @@ use std::fs::File;
 use std::io::{self, BufWriter, Read, Write};
 use std::path::PathBuf;
 
+use http_api::RunRequest;
 use sdk::FileDigest;
-use shared::api::RunRequest;
 use tempfile::NamedTempFile;
 
 use super::Program;

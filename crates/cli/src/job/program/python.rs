@@ -9,10 +9,11 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use http_api::PackageList;
 use sdk::Client;
 use serde_json::json;
-use shared::api::{Language, PackageList};
 use shared::ids::Digest32;
+use shared::language::Language;
 
 use super::{Program, ProgramArgs};
 use crate::connection::upload::unreadable;

@@ -1,6 +1,6 @@
 //! The `--reducer NAME:FIELDS` parser.
 
-use shared::api::ReducerView;
+use http_api::ReducerView;
 use shared::reduce::{self, Parameter};
 
 use crate::terminal::failure::Failure;

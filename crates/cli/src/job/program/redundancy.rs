@@ -1,6 +1,6 @@
 //! The `--redundancy` and `--check-rate` parsers.
 
-use shared::api::{RedundancyName, RunRequest};
+use http_api::{RedundancyName, RunRequest};
 
 use crate::terminal::failure::Failure;
 

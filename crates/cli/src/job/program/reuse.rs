@@ -2,8 +2,9 @@
 
 use std::fs;
 
+use http_api::{JobState, Reuse, TaskView};
 use serde::Serialize;
-use shared::api::{JobState, Language, Reuse, TaskView};
+use shared::language::Language;
 
 use super::Program;
 use crate::job::selection;

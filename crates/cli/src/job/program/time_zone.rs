@@ -1,7 +1,7 @@
 //! The time zone of a job: that of `--time-zone`, or else this machine's.
 
+use http_api::time_zone::advice;
 use shared::job::is_zone_name;
-use shared::time_zone::advice;
 
 use crate::terminal::failure::Failure;
 use crate::terminal::output;

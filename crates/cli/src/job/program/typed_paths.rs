@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
-use shared::api::Language;
+use shared::language::Language;
 
 use super::Program;
 use crate::job::device_path;

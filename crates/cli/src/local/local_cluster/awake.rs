@@ -2,8 +2,8 @@
 
 use std::time::{Duration, Instant};
 
+use http_api::{JobCondition, WaitReason};
 use sdk::{CallError, Client};
-use shared::api::{JobCondition, WaitReason};
 
 use super::sleep_lock::SleepLock;
 use crate::terminal::{interrupt, output};

@@ -9,7 +9,7 @@ use std::process::{Child, Command, Stdio};
 
 use sdk::supervision::{CertificateFile, Event, Request};
 use sdk::{Host, PublicUrl};
-use shared::secrets;
+use setup::secrets;
 
 use super::data_dir::{DataDir, failure_with_log};
 use crate::connection::settings;

@@ -1,7 +1,7 @@
 //! The first phase of a schedule: random actions and faults of devices, owners and the store.
 
+use shared::features::FeatureSet;
 use shared::ids::{AttemptId, JobId, Nonce, WorkerSessionId};
-use shared::job::FeatureSet;
 use shared::wire::{Rejected, RejectionReason, ResultBatch, ResultRow, ShardUpdate, Stage};
 
 use super::World;

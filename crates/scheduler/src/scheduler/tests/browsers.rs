@@ -1,6 +1,7 @@
 //! Fleets of different browsers, with programs that run on only some of them, and devices that lie.
 
-use shared::job::{CheckRule, FeatureSet, OnShardError};
+use shared::features::FeatureSet;
+use shared::job::{CheckRule, OnShardError};
 
 use super::checks::checked;
 use super::*;

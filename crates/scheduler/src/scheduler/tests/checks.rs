@@ -1,8 +1,8 @@
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 
+use http_api::Checked;
 use serde_json::json;
-use shared::api::Checked;
 use shared::job::{CheckRule, KnownResult};
 
 use super::*;

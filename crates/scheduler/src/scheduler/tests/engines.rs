@@ -1,6 +1,6 @@
 //! Checked jobs on honest devices that compute different results.
 
-use shared::api::Checked;
+use http_api::Checked;
 use shared::job::CheckRule;
 
 use super::checks::checked;

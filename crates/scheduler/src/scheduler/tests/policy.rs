@@ -285,7 +285,7 @@ fn worker_is_relieved_of_results_that_exceed_the_storage_quota() {
         files: Vec::new(),
         uploading: vec![job],
         memory_mb: u32::MAX,
-        features: shared::job::FeatureSet::NONE,
+        features: shared::features::FeatureSet::NONE,
         data_left: None,
     });
     bench.step(Event::WorkerStatus { session, status });

@@ -1,7 +1,6 @@
 //! Matching of jobs to the memory, features and GPU of workers.
 
-use shared::api::Feature;
-use shared::job::FeatureSet;
+use shared::features::{Feature, FeatureSet};
 
 use super::*;
 

@@ -1,6 +1,6 @@
 //! Sybil attacks on a job: many names, many devices at one address, and results in a chosen order.
 
-use shared::api::Checked;
+use http_api::Checked;
 use shared::job::{CheckRule, KnownResult};
 
 use super::checks::{checked, trusted};

@@ -7,7 +7,7 @@
 
 use std::path::Path;
 
-use shared::api::SessionReport;
+use http_api::SessionReport;
 use shared::ids::{ClientSessionId, Digest32, ShardIndex};
 use testkit::postgres::Postgres;
 

@@ -6,7 +6,7 @@
 use std::io;
 use std::path::PathBuf;
 
-use shared::api::IsoTime;
+use http_api::IsoTime;
 use tempfile::NamedTempFile;
 
 use crate::blobs::BlobDir;

@@ -33,7 +33,7 @@ fn claims(known: &Captures) -> Value {
     let claims: Value = serde_json::from_slice(&payload.unwrap_or_default()).unwrap_or_default();
     let number = |name: &str| claims[name].as_i64().unwrap_or_default();
     let slug = text(known, "token-slug");
-    let words = shared::mnemonic::word_list();
+    let words = setup::mnemonic::word_list();
     let of_the_list = slug.split('-').filter(|word| words.contains(word));
     json!({
         "claims": claims, "lifetime": number("exp") - number("iat"),

@@ -7,8 +7,8 @@ use std::io::{Cursor, Read};
 use std::path::Path;
 
 use anyhow::{Context, Result};
+use http_api::RESULT_FORMATS;
 use regex::Regex;
-use shared::api::RESULT_FORMATS;
 use testkit::ApiClient;
 
 use super::jobs::{Jobs, command_in};

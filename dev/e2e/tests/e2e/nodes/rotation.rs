@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fs;
 
 use anyhow::Result;
-use shared::secrets::{INVITE_SECRET, PRIVATE_KEY, PUBLIC_KEY};
+use setup::secrets::{INVITE_SECRET, PRIVATE_KEY, PUBLIC_KEY};
 use tempfile::TempDir;
 use testkit::postgres::Postgres;
 use testkit::{Browser, BrowserKind, ServerSetup, WorkerTab};

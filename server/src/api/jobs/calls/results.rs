@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use axum::body::Bytes;
 use futures_util::{Stream, StreamExt, TryStreamExt, stream};
+use http_api::CallsProgress;
 use serde_json::{Value, json};
-use shared::api::CallsProgress;
 use shared::ids::JobId;
 use shared::wire::buffers;
 use store::{Arrival, Outcome, Receipt, StoreError, Viewer};

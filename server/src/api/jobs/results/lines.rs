@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::io::Write;
 
-use shared::api::{ItemError, ResultLine, ResultsEnd};
+use http_api::{ItemError, ResultLine, ResultsEnd};
 use shared::ids::ShardIndex;
 use shared::outputs;
 use shared::wire::ShardResult;

@@ -6,8 +6,8 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use datasets::export::{JsonKind, RowReader, StoredJson};
+use http_api::ItemError;
 use quota::Permit;
-use shared::api::ItemError;
 use shared::ids::{Digest32, JobId, ShardIndex};
 use shared::outputs::json_file;
 use shared::reduce::Kept;

@@ -13,7 +13,7 @@ use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
 
 use datasets::export::{Cell, Columns, Fields, RowReader};
-use shared::api::long_integer;
+use http_api::long_integer;
 use shared::limits::MAX_TABLE_COLUMNS;
 use shared::outputs::RowCursor;
 use store::StoreError;

@@ -5,8 +5,8 @@ use std::fs::File;
 use std::io::{self, Seek, SeekFrom};
 
 use datasets::export::xlsx::{Value, value};
+use http_api::{Column, ColumnType};
 use rust_xlsxwriter::{ExcelDateTime, Format, Workbook, XlsxError};
-use shared::api::{Column, ColumnType};
 use shared::limits::MAX_SHEET_ROWS;
 use store::blobs::BlobError;
 use tempfile::TempDir;
