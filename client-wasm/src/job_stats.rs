@@ -134,6 +134,7 @@ mod tests {
         json!({
             "jobId": ID, "status": status, "controlState": "running", "executionModel": "single",
             "result": null, "error": null, "task": {"op": "add", "a": 1, "b": 2},
+            "condition": {"working": status == "running"},
         })
     }
 

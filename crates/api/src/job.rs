@@ -577,7 +577,9 @@ mod tests {
         done.result = Some(RawValue::from_string(r#"{"a": 1.0}"#.into()).unwrap());
         done.waiting = Some("no worker".into());
         let text = serde_json::to_string(&done).unwrap();
-        assert!(text.contains(r#""result":{"a": 1.0},"error":null,"waiting":"no worker""#));
+        assert!(text.contains(
+            r#""result":{"a": 1.0},"error":null,"condition":{"working":false},"waiting":"no worker""#
+        ));
         let read: JobState = serde_json::from_str(&text).unwrap();
         assert_eq!(serde_json::to_string(&read).unwrap(), text);
         assert!(read.envelope().is_none() && read.reduced().is_none());
