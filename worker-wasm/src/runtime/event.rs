@@ -6,7 +6,7 @@ use js_sys::ArrayBuffer;
 use shared::ids::{AttemptId, Digest32};
 use shared::language::Language;
 use wasm_bindgen::JsValue;
-use web_sys::{Blob, MessagePort};
+use web_sys::MessagePort;
 
 use super::pool::ExecutorId;
 use super::turns::SnapshotKey;
@@ -86,11 +86,6 @@ pub(super) enum SandboxEvent {
     Buffer {
         id: ExecutorId,
         buffer: ArrayBuffer,
-    },
-    /// An executor sent the next part of its snapshot.
-    SnapshotPart {
-        id: ExecutorId,
-        part: Blob,
     },
     /// An executor's message; `text` is `None` if it was not a string.
     Message {

@@ -79,6 +79,8 @@ pub(crate) enum Derived {
     Compiled,
     /// The job's uploaded wheel of this name takes part from now on.
     Upload(String),
+    /// The buffer before this message is the next part of the snapshot.
+    SnapshotPart,
     /// Job code runs from now on. This ends the turn, and the snapshot.
     SnapshotEnd { is_whole: bool },
     /// Other executors need not wait any longer. It may come at any time, and more than once.
@@ -122,6 +124,7 @@ pub(crate) fn parse(text: &str, max_value_bytes: usize) -> Result<Report, Malfor
         Some(("upload", name)) => return Ok(Report::Derived(Derived::Upload(name.into()))),
         Some(("cache", name)) => return Ok(Report::Derived(Derived::Cache(name.into()))),
         None if text == "compiled" => return Ok(Report::Derived(Derived::Compiled)),
+        None if text == "snapshot-part" => return Ok(Report::Derived(Derived::SnapshotPart)),
         Some(("snapshot-end", state)) => {
             let is_whole = state == "1";
             return Ok(Report::Derived(Derived::SnapshotEnd { is_whole }));

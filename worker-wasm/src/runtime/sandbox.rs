@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use shared::ids::Digest32;
 use shared::job::{JobFile, files_of_items, read_file_list};
 use wasm_bindgen::prelude::*;
-use web_sys::{Blob, MessageChannel, MessageEvent, MessagePort};
+use web_sys::{MessageChannel, MessageEvent, MessagePort};
 
 use super::event::{Emit, Event, File, SandboxEvent};
 use super::pool::ExecutorId;
@@ -175,12 +175,9 @@ impl Sandbox {
         let listener = PortListener::on(channel.port1(), move |event| {
             emit(Event::Sandbox(match event.data().dyn_into() {
                 Ok(buffer) => SandboxEvent::Buffer { id, buffer },
-                Err(data) => match data.as_string() {
-                    None if data.is_instance_of::<Blob>() => SandboxEvent::SnapshotPart {
-                        id,
-                        part: data.unchecked_into(),
-                    },
-                    text => SandboxEvent::Message { id, text },
+                Err(data) => SandboxEvent::Message {
+                    id,
+                    text: data.as_string(),
                 },
             }));
         });

@@ -232,13 +232,13 @@ impl<Part> Turns<Part> {
         }
     }
 
-    /// Adds a part to an executor's snapshot. The snapshot is dropped if it gets too large.
-    pub(crate) fn add_part(&mut self, id: ExecutorId, bytes: u64, part: Part) {
+    /// Adds a part to an executor's snapshot. The snapshot is dropped if it gets too large, or `part` is missing.
+    pub(crate) fn add_part(&mut self, id: ExecutorId, bytes: u64, part: Option<Part>) {
         let Some(asker) = self.find(id) else {
             return;
         };
-        match (asker.room.checked_sub(bytes), &mut asker.parts) {
-            (Some(room), Some(parts)) => {
+        match (asker.room.checked_sub(bytes), part, &mut asker.parts) {
+            (Some(room), Some(part), Some(parts)) => {
                 asker.room = room;
                 parts.push(part);
             }
@@ -411,7 +411,7 @@ mod tests {
         turns.note_compiled(A);
         assert!(!turns.is_compiling(A));
         assert_eq!(turns.ask(A, &list(&[RUNTIME, NUMPY]), "b"), None);
-        turns.add_part(A, 10, 7);
+        turns.add_part(A, 10, Some(7));
         let expected = (key(&[RUNTIME, NUMPY], "a"), vec![7]);
         assert_eq!(turns.take_snapshot(A), Some(expected));
         assert_eq!(turns.take_snapshot(A), None);
@@ -426,10 +426,10 @@ mod tests {
         for id in [A, B] {
             turns.ask(id, "", "").unwrap();
             turns.allow(id, 1 << 20);
-            turns.add_part(id, 1 << 20, 1);
+            turns.add_part(id, 1 << 20, Some(1));
         }
-        turns.add_part(B, 1 << 20, 2);
-        turns.add_part(B, 1, 3);
+        turns.add_part(B, 1 << 20, Some(2));
+        turns.add_part(B, 1, Some(3));
         assert!(turns.take_snapshot(A).is_some());
         assert_eq!(turns.take_snapshot(B), None);
     }

@@ -15,7 +15,7 @@ export {
 } from './primordials.js';
 
 // Messages to the runtime, which distrusts them.
-export { postBytes, postReport, postSnapshotPart } from './port.js';
+export { postBytes, postReport } from './port.js';
 
 // The functions that compile text. Where the import guard is needed, these are its replacements.
 export {

@@ -1,7 +1,7 @@
 // @ts-check
 // The port to the runtime. Nothing outside this file holds it.
 
-import { addListener, bufferLength, eventData, NativeBlob, NativeTypeError, post, sliceText, startPort } from './primordials.js';
+import { addListener, bufferLength, eventData, NativeTypeError, post, sliceText, startPort } from './primordials.js';
 
 /** @type {MessagePort | null} */
 let port = null; // per executor
@@ -28,14 +28,6 @@ export function postBytes(buffer) {
   // Throws unless the argument is a buffer.
   bufferLength(buffer);
   post(port, buffer);
-}
-
-/**
- * Posts the next part of a snapshot. As a buffer, it would be copied four more times on its way to the device's cache.
- * @param {Uint8Array<ArrayBuffer>} bytes
- */
-export function postSnapshotPart(bytes) {
-  post(port, new NativeBlob([bytes]));
 }
 
 /** @param {boolean} isBusy */

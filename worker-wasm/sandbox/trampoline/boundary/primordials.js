@@ -55,7 +55,6 @@ export const textToBase64 = btoa;
 export const reader = new FileReaderSync();
 export const readBytes = uncurry(FileReaderSync.prototype.readAsArrayBuffer);
 export const readText = uncurry(FileReaderSync.prototype.readAsText);
-export const NativeBlob = Blob;
 export const sliceFile = uncurry(Blob.prototype.slice);
 export const addListener = uncurry(EventTarget.prototype.addEventListener);
 export const removeListener = uncurry(EventTarget.prototype.removeEventListener);

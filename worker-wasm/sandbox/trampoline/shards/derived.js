@@ -2,7 +2,7 @@
 // What a language runtime derives from a job's wheels, and the device keeps for all keys: bytecode and snapshots
 // (`src/runtime/turns.rs`). Only an executor's first load gets here, before any job code has run.
 
-import { freeze, keys, NativePromise, postReport, postSnapshotPart } from '../boundary/api.js';
+import { freeze, keys, NativePromise, postReport } from '../boundary/api.js';
 import { postBuffer, takeBuffers } from '../values/binary.js';
 import { bytesIn, fileOf, filesOf } from '../values/values.js';
 
@@ -14,6 +14,13 @@ export let derivedFiles = null; // per executor
 /** A file as language runtimes get it, which they can read in parts. */
 export const storedFileOf = (/** @type {any} */ content, /** @type {string} */ hash) =>
   freeze({ ...fileOf(content, hash), read: (/** @type {number} */ from, /** @type {number} */ to) => bytesIn(content, from, to) });
+
+/** @type {(bytes: Uint8Array, report: string) => void} */
+function postDerived(bytes, report) {
+  postBuffer(bytes);
+  takeBuffers();
+  postReport(report);
+}
 
 /**
  * Waits until no other executor derives data from the same wheels. The result is `Turn` in `languages/README.md`.
@@ -30,11 +37,7 @@ export async function takeTurn(recipe) {
     useUpload: (/** @type {string} */ name) => postReport('upload\t' + name),
     /** @param {Record<string, Uint8Array>} entries */
     cache(entries) {
-      for (const name of keys(entries)) {
-        postBuffer(entries[name]);
-        takeBuffers();
-        postReport('cache\t' + name);
-      }
+      for (const name of keys(entries)) postDerived(entries[name], 'cache\t' + name);
     },
     end: () => postReport('turn-end'),
   };
@@ -42,12 +45,12 @@ export async function takeTurn(recipe) {
 
 /**
  * Lets a runtime run the code of the wheels, and write its snapshot.
- * @param {{ snapshot?: (write: typeof postSnapshotPart) => Promise<boolean> }} started
+ * @param {{ snapshot?: (write: (part: Uint8Array) => void) => Promise<boolean> }} started
  */
 export async function keepSnapshot(started) {
   if (derivedFiles === null) return;
   // A wheel's code must not write the bytecode of others.
   postReport('compiled');
-  const isWhole = await started.snapshot?.(postSnapshotPart);
+  const isWhole = await started.snapshot?.((part) => postDerived(part, 'snapshot-part'));
   postReport('snapshot-end\t' + (isWhole ? 1 : 0));
 }

@@ -1,8 +1,10 @@
 //! The bytecode and the snapshots that executors derive from a job's wheels in their [turns](crate::runtime::turns).
 
+use js_sys::Array;
 use shared::job::read_file_list;
 use shared::time::Millis;
 use wasm_bindgen::JsValue;
+use web_sys::Blob;
 
 use super::Runtime;
 use crate::runtime::contents::{find_snapshot, store_derived, store_snapshot};
@@ -36,6 +38,13 @@ impl Runtime {
                 }
             }
             Derived::Compiled => self.turns.note_compiled(id),
+            Derived::SnapshotPart => {
+                let buffer = self.sandbox.take_buffers(id, 1)?.pop()?;
+                // The browser can move a blob to disk.
+                let part = Blob::new_with_buffer_source_sequence(&Array::of1(&buffer));
+                self.turns
+                    .add_part(id, buffer.byte_length().into(), part.ok());
+            }
             Derived::SnapshotEnd { is_whole } => {
                 if let Some((key, parts)) = self.turns.take_snapshot(id).filter(|_| *is_whole) {
                     store_snapshot(&key, &parts);

@@ -47,9 +47,6 @@ impl Runtime {
                     self.pool.died(now.mono, id, "it sent too many buffers");
                 }
             }
-            SandboxEvent::SnapshotPart { id, part } => {
-                self.turns.add_part(id, part.size() as u64, part);
-            }
             SandboxEvent::Message { id: PROBE, text } => {
                 let report = text.and_then(|text| report::parse(&text, usize::MAX).ok());
                 let step = self.self_test.reported(report);
