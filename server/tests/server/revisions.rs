@@ -1,7 +1,7 @@
 //! Clients of another API revision, and programs that state none.
 
 use http_api::API_REVISION;
-use serde_json::{Value, json};
+use serde_json::json;
 
 use crate::support::{Response, TestServer};
 
@@ -52,9 +52,12 @@ async fn program_without_a_revision_is_served_and_gets_a_note_if_it_resembles_a_
     ] {
         let response = submit(&server, headers).await;
         assert_eq!(response.status, 201, "{headers:?}");
-        match response.json()["note"].take() {
-            Value::String(note) => assert!(has_note && note.contains("revision 1"), "{note}"),
-            other => assert!(!has_note, "{headers:?}: {other}"),
-        }
+        let note = response.json()["note"].take();
+        let names_revision = note.as_str().map(|it| it.contains("revision 1"));
+        assert_eq!(
+            names_revision,
+            has_note.then_some(true),
+            "{headers:?}: {note}"
+        );
     }
 }
