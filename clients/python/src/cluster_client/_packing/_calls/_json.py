@@ -17,7 +17,10 @@ from ._exact import ExactRequests, PoolState
 from ._packing import JsonPacker, Packer
 from ._request import Request, ResultReader
 
-_OTHER_OPTIONS = "Cluster takes env=, files= and packages=. For the other options, use ClusterExecutor."
+_OTHER_OPTIONS = (
+    "Options such as share= and outputs= need ClusterExecutor. Cluster takes env=, packages= and files=, "
+    "and its calls find those files in /data."
+)
 
 
 class JsonRequests(ExactRequests):
