@@ -178,7 +178,7 @@ def scenarios() -> list[Scenario]:
         Scenario("hard: all differ", 0.85, [draw.uniform(0.3, 1.2) for _ in range(60)], 5, phases=[(1, 3, 10)]),
         Scenario("hard: speeds change", 0.7, [1] * 15, 6, phases=[(1, 1, 3), (3, 1, 1)]),
         Scenario("hard: a file for each call", 0.85, [0.5] * 12 * SLOTS, run=with_files),
-        Scenario("poor: slow and breaking links", 0.7, [2] * 12 * left, run=over_poor_links),
+        Scenario("poor: slow and breaking links", 0.9, [2] * 12 * left, run=over_poor_links),
     ]
 
 
