@@ -120,7 +120,7 @@ export interface JobStatus {
   readonly error: string | null;
   /** If a shard's failure ended the job, the same reason for people: it begins with the program's own error. */
   readonly errorMessage?: string;
-  /** What the job is doing, or how it ended. */
+  /** The job's current activity, or its outcome. */
   readonly condition: JobCondition;
   /** The reason why the job is waiting, in words for people. */
   readonly waiting?: string;

@@ -106,7 +106,7 @@ pub struct JobState {
     /// `collect`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub partial: Option<ReducedResult>,
-    /// What the job is doing, or how it ended.
+    /// The job's current activity, or its outcome.
     #[serde(default)]
     pub condition: JobCondition,
     /// The reason why the job is blocked, in words for people.

@@ -298,7 +298,7 @@ pub struct JobMetrics {
     pub created_at: IsoTime,
     /// Time of the last change.
     pub updated_at: IsoTime,
-    /// What the job is doing, or how it ended.
+    /// The job's current activity, or its outcome.
     #[serde(default)]
     pub condition: super::JobCondition,
     /// The reason why the job is blocked, in words for people; omitted if it is not.

@@ -6,7 +6,7 @@ use http_api::{API_REVISION, API_REVISION_HEADER, FIRST_API_REVISION, check_revi
 
 use crate::http::problem::ApiError;
 
-/// What a request shows about its client's revision.
+/// A client's API revision, as far as its request's headers show it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum ClientRevision {
     Known(u64),

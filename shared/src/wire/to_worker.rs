@@ -73,7 +73,7 @@ pub struct Welcome {
     /// attempts continue.
     pub unknown: Vec<Nonce>,
     pub limits: WorkerLimits,
-    /// It is only displayed: the server itself withholds work from a paused device.
+    /// The page only displays this pause. The server itself withholds work from a paused device.
     pub pause: Option<AdminPause>,
 }
 

@@ -199,7 +199,7 @@ def run(
 ) -> str:
     """Imports modules, and returns the JSON of `ImportRecord` in `launch.js`.
 
-    `uploaded` has the modules of uploaded wheels. `mount_if_uploaded` returns them anew if it has mounted a further
+    `uploaded` has the modules of uploaded wheels. `mount_if_uploaded` returns them again if it has mounted another
     wheel. In these lists, names are separated by spaces.
     """
     uploads = _DeferredUploads(uploaded, mount_if_uploaded)
