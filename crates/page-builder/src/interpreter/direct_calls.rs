@@ -2,8 +2,8 @@
 //!
 //! The slots that the module fills keep their functions. Libraries and JavaScript only add slots.
 
-use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::Result;
 use wasm_encoder::Instruction::{self, *};
@@ -15,8 +15,6 @@ use super::profile::FREQUENT_RUNS;
 
 /// The trampoline has the C function's slot, and then this many arguments.
 const MAX_ARGUMENTS: u32 = 3;
-/// V8 inlines no function with more bytes.
-const UNINLINED_BYTES: usize = 600;
 
 fn indirect(type_index: u32) -> Instruction<'static> {
     CallIndirect {
@@ -114,8 +112,8 @@ fn takes_only_i32(signature: &FuncType) -> bool {
     signature.params().iter().all(|it| *it == ValType::I32) && signature.results().len() <= 1
 }
 
-/// Moves the indirect calls of a large function into stubs. V8 also guesses targets, and after a wrong guess discards
-/// the optimised code of the whole function.
+/// Moves the indirect calls of a large function into stubs, and keeps V8 from inlining others into it. V8 also guesses
+/// targets, and after a wrong guess discards the optimised code of the whole function.
 pub(super) fn isolate_indirect_calls(module: &mut Module<'_>, function: u32) -> Result<()> {
     let mut stubs = BTreeMap::new();
     let mut code = std::mem::take(&mut module.functions[function as usize].code);
@@ -133,6 +131,21 @@ pub(super) fn isolate_indirect_calls(module: &mut Module<'_>, function: u32) -> 
         }
     }
     module.functions[function as usize].code = code;
+
+    let (mut callers, mut seen) = (vec![function], BTreeSet::new());
+    while let Some(caller) = callers.pop() {
+        for index in module.functions[caller as usize].callees() {
+            let callee = &mut module.functions[index as usize];
+            if !seen.insert(index) || !callee.may_be_inlined() {
+                continue;
+            }
+            let is_indirect = |it: &Step<'_>| matches!(it.instruction, CallIndirect { .. });
+            match callee.code.iter().any(is_indirect) {
+                true => callee.prevent_inlining(),
+                false => callers.push(index),
+            }
+        }
+    }
     Ok(())
 }
 
@@ -140,8 +153,7 @@ pub(super) fn isolate_indirect_calls(module: &mut Module<'_>, function: u32) -> 
 fn add_stub(module: &mut Module<'_>, type_index: u32) -> Result<u32> {
     let callee = &module.types[type_index as usize];
     let operands = vec![ValType::I32; callee.params().len() + 1];
-    let mut code = vec![Nop; UNINLINED_BYTES];
-    code.extend((0..operands.len() as u32).map(LocalGet));
+    let mut code: Vec<_> = (0..operands.len() as u32).map(LocalGet).collect();
     code.extend([indirect(type_index), End]);
     Ok(module.add(Function {
         type_index: module.type_index(&FuncType::new(operands, callee.results().to_vec()))?,

@@ -1,6 +1,6 @@
 //! A WebAssembly module whose functions can be changed and added to. Existing indices stay as they are.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Context, Result, bail};
 use wasm_encoder::reencode::{Reencode, RoundtripReencoder};
@@ -12,6 +12,9 @@ use wasm_encoder::{
 use wasmparser::{
     DataKind, ElementItems, ElementKind, FunctionBody, Operator, Parser, Payload, TypeRef,
 };
+
+/// V8 inlines no function with so many bytes, and each instruction has at least one.
+const UNINLINED_INSTRUCTIONS: usize = 600;
 
 /// An instruction, and what the training run has shown about it.
 #[derive(Clone)]
@@ -67,6 +70,22 @@ impl Function<'_> {
     /// Returns the number of parameters and local variables, which is the index of the next one.
     pub(super) fn variable_count(&self, types: &[FuncType]) -> u32 {
         (types[self.type_index as usize].params().len() + self.locals.len()) as u32
+    }
+
+    pub(super) fn callees(&self) -> BTreeSet<u32> {
+        self.code.iter().filter_map(Step::callee).collect()
+    }
+
+    /// Returns whether an engine might inline this function.
+    pub(super) fn may_be_inlined(&self) -> bool {
+        (1..UNINLINED_INSTRUCTIONS).contains(&self.code.len())
+    }
+
+    pub(super) fn prevent_inlining(&mut self) {
+        if self.may_be_inlined() {
+            let padding = vec![Instruction::Nop.into(); UNINLINED_INSTRUCTIONS - self.code.len()];
+            self.code.splice(..0, padding);
+        }
     }
 }
 
