@@ -1,7 +1,8 @@
 //! Static linking of the compiled crate `fast-loop` into Pyodide's module.
 //!
-//! The crate imports from three modules: `pyodide` has Pyodide's exports, `replaced` the former code of a function that
-//! the crate exports as `replacement_NAME`, and `linker` single instructions that Rust cannot express.
+//! The crate imports from four modules: `pyodide` has Pyodide's exports, `unexported` others of its functions, `replaced`
+//! the former code of a function that the crate exports as `replacement_NAME`, and `linker` single instructions that
+//! Rust cannot express.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -74,13 +75,19 @@ pub(super) fn link<'a>(
         interpreter: interpreter(module)?,
         exports,
     };
-    call_before_dispatch(module, linked.interpreter, linked.function("fast_loop")?)?;
+    let fast_loop = linked.function("fast_loop")?;
+    // What runs apart from the loop must stay there.
+    for callee in module.functions[fast_loop as usize].callees() {
+        module.functions[callee as usize].prevent_inlining();
+    }
+    call_before_dispatch(module, linked.interpreter, fast_loop)?;
     Ok(linked)
 }
 
 fn resolve<'a>(module: &mut Module<'a>, from: &str, name: &str) -> Result<Instruction<'a>> {
     Ok(match (from, name) {
         ("pyodide", _) => Call(module.exported(name)?),
+        ("unexported", "genrand_uint32") => Call(pinned::NEXT_RANDOM_WORD),
         ("replaced", _) => {
             let former = module.functions[module.exported(name)? as usize].clone();
             Call(module.add(former))

@@ -12,6 +12,9 @@ pub(super) const UNUSED_MEMORY: Range<u32> = 256..1024;
 /// takes.
 pub(super) const TRAMPOLINE: u32 = 5210;
 
+/// The index of `genrand_uint32`, which the function behind `random.random` calls twice.
+pub(super) const NEXT_RANDOM_WORD: u32 = 6229;
+
 /// The interpreter's local variables at its `br_table`.
 pub(super) mod locals {
     pub(in crate::interpreter) const THREAD: u32 = 0;

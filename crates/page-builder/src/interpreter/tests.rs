@@ -132,19 +132,32 @@ fn programs_observe_no_difference_and_reach_every_case() -> Result<()> {
 }
 
 /// A file of the crate, a text in it, and a faulty replacement.
-const FAULTS: [(&str, &str, &str); 8] = [
+const FAULTS: [(&str, &str, &str); 13] = [
     ("arithmetic.rs", "left.div_euclid(right)", "left / right"),
     ("arithmetic.rs", " && (left < 0 || left >= right)", ""),
-    ("attributes.rs", "owner.release_shared();", ""),
-    ("builtins.rs", "right < left", "right <= left"),
+    ("attributes.rs", "self.release_last(owner);", ""),
+    ("builtins.rs", "value > best_value", "value >= best_value"),
+    ("collector.rs", "young_count + count <=", "young_count <="),
+    ("containers.rs", " && inherits(class)", ""),
+    ("deallocation.rs", "(0..length).rev()", "0..length"),
+    (
+        "deallocation.rs",
+        "(*prefix).weak_references.is_null()",
+        "true",
+    ),
     (
         "generators.rs",
         "(*self.thread).handled = &raw mut (*generator).handled;",
         "",
     ),
-    ("frames.rs", "(*thread).recursion_remaining > 1", "true"),
+    (
+        "frames.rs",
+        "(*thread).recursion_remaining > N as i32",
+        "true",
+    ),
     ("machine.rs", "(*self.frame).instruction = self.next;", ""),
-    ("sequences.rs", "Type::HAS_GC == 0", "0 == 0"),
+    ("powers.rs", "= 0.44", "= 0.5"),
+    ("sequences.rs", "Type::HAS_GC != 0", "0 != 0"),
 ];
 
 #[test]

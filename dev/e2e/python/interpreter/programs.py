@@ -4,6 +4,9 @@ A program is a loop over random statements. Its variables mostly keep their kind
 instructions, and get values from the edges of what the fast loop handles.
 """
 
+import array
+import collections
+import functools
 import gc
 import math
 import operator
@@ -13,6 +16,7 @@ import sys
 import traceback
 import tracemalloc
 import types
+import weakref
 
 ITERATIONS = 36
 STATEMENTS = 14
@@ -36,7 +40,7 @@ class Noisy:
 class Plain:
     shared = 1000.5
 
-    def __init__(self, first, second):
+    def __init__(self, first, second=0.25):
         self.second = second
         if first:
             self.first = first
@@ -51,12 +55,44 @@ class Plain:
     def either(self):
         return self.second or self.first
 
+    def __getitem__(self, key):
+        return key, self.second
+
+
+class Child(Plain):
+    """It has its attributes in another order, and one that hides the method."""
+
+    shared = None
+
+    def __init__(self, first, second=None):
+        self.first, self.kind, self.second = first, Child, second
+        if second is None:
+            self.method = abs
+
+
+class Guarded(Plain):
+    second = property(lambda _: "guarded", lambda _, value: see("set", value))
+
+
+class Pretender(Plain):
+    __class__ = Noisy
+
 
 class Slotted:
     __slots__ = "first", "second"
     shared = "class"
     __init__, __repr__, method = Plain.__init__, Plain.__repr__, Plain.method
-    either = Plain.either
+    either, __getitem__ = Plain.either, Plain.__getitem__
+
+
+class Table(dict):
+    def __getitem__(self, key):
+        return "overridden"
+
+    def __contains__(self, key):
+        return False
+
+    __setitem__ = dict.setdefault
 
 
 class Int(int):
@@ -65,7 +101,7 @@ class Int(int):
 
 
 EDGES = [0, 1, 2, 3, 5, 6, 63, 64, 255, 256, 257, 1000, 32768, 46341, 10**9 + 7]
-EDGES += [2**bits + offset for bits in (29, 30, 31, 32, 53, 59, 60, 63) for offset in (-1, 0, 1)]
+EDGES += [2**bits + offset for bits in (29, 30, 31, 32, 53, 59, 60, 62, 63, 64) for offset in (-1, 0, 1)]
 INTS = [*EDGES, *(-it for it in EDGES), *range(-6, 9), *range(300, 340)]
 FLOATS = [0.0, -0.0, 0.5, -1.5, 2.0, 1e-310, 1e308, 2.0**30, 2.0**60, -(2.0**53), 256.9, math.inf, -math.inf, math.nan]
 STRS = ["", "a", "b", "ab", "ba", "key", "é", "aé", "€€", "x" * 33, "x" * 32 + "y", "0123456789"]
@@ -84,6 +120,12 @@ KEYS = [
     (2.0, 1),
     3.0,
 ]
+#: Their hashes are their addresses, so they must not be in a set whose order is shown.
+IDENTITY_KEYS = [Plain(1), Plain]
+OWNERS = [Plain, Slotted, Child, Guarded, Pretender]
+DICE = random.Random()
+roll, roll_bits = DICE.random, DICE.getrandbits
+total = None
 PAIR = [1000.5, "second"]
 LARGE = [dict.fromkeys(range(size), 7.5) for size in (200, 30_000)]
 
@@ -108,22 +150,31 @@ def maker(pick):
         return pick.sample(pick.choice([KEYS, STRS]), pick.choice([4, 11]))
 
     def owner():
-        instance = owner_class(makers["any"](), makers["any"]())
-        if pick.random() < 0.04 and owner_class is Plain:
+        instance = pick.choice(owner_classes)(makers["any"](), makers["any"]())
+        if pick.random() < 0.04 and type(instance) is Plain:
             vars(instance)[pick.choice(["shared", "other"])] = 5
         return instance
 
-    owner_class = pick.choice([Plain, Plain, Slotted])
+    def table():
+        if pick.random() < 0.1:
+            return pick.choice(LARGE)
+        return dict_class({it: makers["any"]() for it in keys() + IDENTITY_KEYS[: pick.choice([0, 0, 2])]})
+
+    owner_classes = pick.choice([[Plain], [Plain], [Slotted], [Plain, Child], OWNERS])
+    with_default = functools.partial(collections.defaultdict, float)
+    dict_class = pick.choice([dict, dict, dict, with_default, collections.Counter, collections.OrderedDict, Table])
     makers = {
         "int": usual(INTS, [True, Int(700), 2.5]),
         "index": usual(range(-3, 4), [70, -70, True]),
         "float": usual(FLOATS, [7, None]),
+        "complex": lambda: complex(pick.choice(FLOATS), pick.choice(FLOATS[:6])),
+        "array": lambda: array.array(pick.choice("ddilb"), [1, -2, 100]),
         "str": usual(STRS, [b"a"]),
         "key": usual(KEYS, [None, [], True]),
         "bytes": lambda: pick.choice([bytes, bytearray])(pick.randbytes(3)),
         "tuple": lambda: tuple(several(pick.choice(["any", "float", "int"]))),
         "list": lambda: several("any"),
-        "dict": lambda: pick.choice(LARGE) if pick.random() < 0.1 else {it: makers["any"]() for it in keys()},
+        "dict": table,
         "set": lambda: pick.choice([set, frozenset])(keys() + list(range(0, pick.choice([0, 600]), 32))),
         "owner": owner,
         "noisy": lambda: Noisy(pick.randrange(10**6)),
@@ -143,25 +194,42 @@ EXPRESSIONS = {
         <int> & <int> ; <int> | <int> ; <int> ^ <int> ; <int> >> <index> ; <int> << <index> ; [int] << 29 ; <int> >> 63
         -<int> ; [int] ** 2 ; abs(<int>) ; min(<int>, <int>) ; max(<int>, <int>) ; int(<float>) ; ord(<str>) ; 300 ; 7
         len(<list>) ; len(<str>) ; len(<dict>) ; len(<bytes>) ; len(<tuple>) ; <bytes>[<index>] ; 123456789012
+        math.floor(<float>) ; math.ceil(<float>) ; <int>.bit_length() ; DICE.getrandbits(<index>) ; roll_bits(32)
+        roll_bits(33) ; max(<int>, <index>, <int>) ; <array>[<index>]
     """,
     "index": "0 ; 1 ; 2 ; -1 ; [index] + 1",
     "float": """
         <float> + <float> ; <float> - <float> ; <float> * <float> ; <float> / <float> ; <int> / <int> ; -<float>
         <float> + <int> ; <int> - <float> ; <int> * <float> ; <float> / <int> ; abs(<float>) ; float(<int>) ; 1.25
         math.sqrt(<float>) ; math.sqrt(<int>) ; min(<float>, <float>)
-        max(<float>, <int>) ; math.pi ; [float] * [float]
+        max(<float>, <int>) ; math.pi ; [float] * [float] ; <float> ** 2 ; <float> ** <float> ; <int> ** 0.5
+        <float> % <float> ; <int> % 2.5 ; math.sin(<float>) ; math.cos(<int>) ; math.exp(<float>) ; math.log(<float>)
+        math.tanh(<float>) ; math.log(<int>) ; DICE.random() ; roll() ; abs(<complex>) ; min(<float>, <int>, <float>)
     """,
-    "str": "<str>[<index>] ; <str>[0] ; 'key' ; 'a' ; [str] + [str]",
+    "complex": "<complex> + <complex> ; <complex> - <complex> ; <complex> * <complex> ; <complex> * <float>",
+    "str": """
+        <str>[<index>] ; <str>[0] ; 'key' ; 'a' ; <str> + <str> ; <str>[<index>:<index>] ; <str>[<index>:] ; <str>[1:]
+        <str>[::-1] ; chr(<int>)
+    """,
     "key": "<index> ; <str> ; 1024 ; -1 ; (<index>, <index>) ; (1000, <str>) ; ('a', -[index]) ; 0 ; 'key' ; (0, 1)",
+    "dict": "{it: <any> for it in (<key>, <key>, <key>)} ; [dict] ; [dict]",
+    "set": "{it for it in (<key>, <key>, <key>, 8, 16, 24)} ; [set] ; [set]",
     "tuple": "(<any>, <any>) ; (<float>, <int>) ; (<int>, <str>, <float>) ; (<float>,) ; <owner>.method(<any>)",
-    "list": "[<any>, <any>] ; [it for it in <tuple>] ; [*<tuple>] ; [<int> for _ in range(6)]",
-    "owner": "make['owner']()",
+    "list": """
+        [<any>, <any>] ; [it for it in <tuple>] ; [*<tuple>] ; [<int> for _ in range(6)] ; [] ; <list>[<index>:<index>]
+        <list>[:<index>] ; <list>[-2:] ; <list>[::2] ; [<float>, <str>, <int>]
+    """,
+    "owner": "make['owner']() ; make['owner']() ; Plain(<any>, <any>) ; Plain(<float>) ; Child(<any>) ; Plain(<tuple>)",
     "noisy": "Noisy(step)",
     "bool": """
         <int> < <int> ; <int> >= <int> ; <index> == <index> ; <float> <= <float> ; <float> != <float> ; <float> > <int>
         <str> == <str> ; <str> != <str> ; <any> is <any> ; <any> is not None ; <any> is None ; [int] is <int>
         <key> in <dict> ; <key> not in <dict> ; <key> in <set> ; <key> not in <set> ; not <bool> ; <bool> and <bool>
         isinstance(<float>, float) ; isinstance(<any>, Noisy) ; not <int>
+        isinstance(<owner>, Plain) ; isinstance(<owner>, Noisy) ; Plain in <dict> ; <owner> in <set> ; <str> in <str>
+        <any> in <list> ; <float> in <tuple> ; <index> in [2, 1.0, <int>] ; (<index>, 1) in ((0, 1), (1, 1), (2,))
+        <str> < <str> ; <tuple> <= <tuple> ; (<index>, <str>) > (<index>, <str>) ; (<float>, 1) == (<float>, 1, 2)
+        <tuple> != <tuple> ; operator.ge(<int>, <float>) ; operator.lt(<int>, <int>)
         not <list> ; not <str> ; not <owner> ; not none
     """,
     "any": """
@@ -170,6 +238,7 @@ EXPRESSIONS = {
         <owner>.shared ; Plain.shared ; first(<any>, <any>) ; unpacked(<tuple>) ; cell ; swap_cell(<any>) ; FLOATS[2]
         (<any> if <bool> else <any>) ; (<any> or <any>) ; depth(<index>) ; [tuple] ; frame_of(<any>).f_locals['_value']
         <owner>.either ; optional(<any>) ; optional(<any>, <any>) ; optional() ; starred(<any>) ; awaited(<any>)
+        <owner>[<any>] ; bound(<any>) ; <dict>[Plain] ; <dict>.get(<owner>, 1) ; <complex> ; total ; <owner>.method
     """,
 }
 STATEMENT_FORMS = """
@@ -191,11 +260,25 @@ STATEMENT_FORMS = """
     see(sum(it * 0.5 for it in range(3))) ; [list].sort(key=lambda it: grow([list]))
     see([it * 1000 for it in range(<index>) if it is not cell]) ; churn()
     [any], [any] = PAIR ; Plain.shared = <float> ; depth(10**4)
+    [dict][<key>] = <any> ; [dict][<key>] += 1.5 ; [dict][Plain] = <any> ; [dict][step + 10**5] = 0.5 ; total = <any>
+    [set].add(<key>) ; [set].discard(<key>) ; [array][<index>] = <float> ; [array][<index>] = <index> ; see(<str>)
+    see(<list>) ; see(<dict>, <set>) ; see(<complex>) ; see(<owner>) ; [owner].second = <any> ; bound = <owner>.method
+    [owner].first = <float> ; watched = weakref.ref([owner], report) ; cycle(<any>)
+    for [any] in range(<index>): see([any]) ; for [any] in range(<int> % 9, <index>, <index>): see([any])
+    for [any] in range(<index>, 3): pass ; for [any] in <str>: see([any]) ; for [any] in iter(range(299, 302)): pass
+    for [any], [any] in enumerate(<str>): see([any]) ; for [any], [any], [any] in zip(<str>, range(255, 259), <list>): 0
+    for [any], [any] in small(<dict>).items(): see([any]) ; for [any] in small(<dict>).values(): see([any])
+    for [any] in small([dict]): [dict].pop(<key>, 0) ; for [any] in small(<dict>).items(): see([any])
+    for [any] in <list>: see([any], FAR) ; if <bool>: see(FAR) ; if not <bool>: see(FAR)
+    [list].extend([<any>]) ; [int] = <int> * <int> + <int> ; see(<list>, <tuple>, <owner>)
 """
 KINDS = ["int", "index", "float", "str", "key", "bytes", "tuple", "list", "dict", "set", "owner", "noisy", "any"]
+KINDS += ["complex", "array"]
+#: An expression whose code is too long for a jump of one byte.
+FAR = " + ".join(["step"] * 45)
 
 
-def source_of(pick):
+def source_of(pick, is_function):
     def variable(kind):
         return f"{kind}_{pick.randrange(2)}"
 
@@ -207,6 +290,7 @@ def source_of(pick):
         return f"({expand(pick.choice(alternatives(EXPRESSIONS[kind])), depth + 1)})"
 
     def expand(form, depth):
+        form = form.replace("FAR", FAR)
         form = re.sub(rf"\[({'|'.join(KINDS)})\]", lambda it: variable(it[1]), form)
         return re.sub(r"<([a-z]+)>", lambda it: expression(it[1], depth), form)
 
@@ -219,14 +303,16 @@ def source_of(pick):
         body += ["try:", f"    {statement}", "except Exception as error:", "    failed(error)"]
     body += [f"see({', '.join(names)})", "watch(step)"]
     start = [
+        "global total",
         "cell = none = None",
+        "bound = Plain(1.5).method",
         "def swap_cell(value):",
-        "    nonlocal cell",
+        f"    {'nonlocal' if is_function else 'global'} cell",
         "    old, cell = cell, value",
         "    return old",
     ]
-    start.append(f"for step in range({ITERATIONS}):")
-    return "\n    ".join(["def program(make, watch):", *start, *(f"    {it}" for it in body)])
+    code = [*start, f"for step in range({ITERATIONS}):", *(f"    {it}" for it in body)]
+    return "\n    ".join(["def program():", *code]) + "\nprogram()" if is_function else "\n".join(code)
 
 
 def first(value, other):
@@ -292,32 +378,46 @@ def grow(items):
     return 0
 
 
+def small(table):
+    return table if len(table) < 100 else {}
+
+
+def report(_):
+    see("unreachable")
+
+
+def cycle(value):
+    """Leaves `value` to the collector."""
+    holder = [value]
+    holder.append(holder)
+
+
 def churn():
-    """Frees more numbers than CPython's free lists take."""
+    """Frees more numbers and lists than CPython's free lists take."""
     numbers = [it + 0.5 for it in range(1100)]
     for index in range(1100):
         numbers[index] = None
+    return [[it + 0.5] for it in range(110)][0]
 
 
 def described(value, depth=0):
-    if type(value) in (list, tuple, dict, Plain, Slotted) and depth < 2:
-        if type(value) in (Plain, Slotted):
+    if isinstance(value, (list, tuple, dict, set, array.array, Plain, Slotted)) and depth < 2:
+        if type(value) in OWNERS:
             parts = [getattr(value, name, "unset") for name in ("first", "second")]
         elif len(value) < 100:
-            parts = [*value, *value.values()] if type(value) is dict else list(value)
+            parts = [*value, *value.values()] if isinstance(value, dict) else list(value)
         else:
-            parts = []
-        text = (
-            f"{type(value).__name__}{gc.is_tracked(value):d}({', '.join([described(it, depth + 1) for it in parts])})"
-        )
+            parts = [len(value)]
+        inside = ", ".join([described(it, depth + 1) for it in parts])
+        text = f"{type(value).__name__}{gc.is_tracked(value):d}+{value.__sizeof__()}({inside})"
     else:
-        text = repr(value) if type(value) not in (list, tuple, dict, set, frozenset) else str(len(value))
-    return f"{text.partition(' at 0x')[0]}#{min(sys.getrefcount(value), 999)}"
+        text = str(len(value)) if isinstance(value, (list, tuple, dict, set, frozenset)) else repr(value)
+    return f"{re.sub(' at 0x[0-9a-f]+', '', text) if '0x' in text else text}#{min(sys.getrefcount(value), 999)}"
 
 
 def see(*values):
     same = [at for at, it in enumerate(values) if it is values[0]]
-    lines.append(f"{' '.join([described(it) for it in values])} {same} {sys.exception()!r}")
+    lines.append(f"{' '.join([described(it) for it in values])} {same} {sys.exception()!r} {gc.get_count()[0]}")
 
 
 def failed(error):
@@ -327,7 +427,7 @@ def failed(error):
 
 def watcher(pick):
     """Returns a function that a program calls after each iteration. Some turn on a tracer halfway."""
-    monitoring, traced = sys.monitoring, {"program", "first", "steps", "unpacked"}
+    monitoring, traced = sys.monitoring, {"program", "<module>", "__init__", "first", "steps", "unpacked"}
 
     def trace(frame, event, _):
         if frame.f_code.co_name not in traced:
@@ -366,13 +466,20 @@ def watcher(pick):
     return watch
 
 
+def powers(pick):
+    """Returns a checksum of squares and square roots. Very few of them are not rounded correctly."""
+    bases = [math.ldexp(pick.random(), pick.choice([0, 1, 40, -330, 330, 600]) // 2) for _ in range(1000)]
+    return hash((*[it**2 for it in bases], *[it**0.5 for it in bases]))
+
+
 def transcript(seed):
     pick = random.Random(seed)
-    source = source_of(pick)
+    source = source_of(pick, is_function=pick.random() < 0.9)
     lines[:] = [f"seed {seed}", source]
-    scope = globals().copy()
+    DICE.seed(seed)
+    gc.set_threshold(pick.choice([30, 2000]))
+    scope = globals() | {"make": maker(pick), "watch": watcher(pick)}
     exec(compile(source, "<program>", "exec"), scope)
-    scope["program"](maker(pick), watcher(pick))
     scope.clear()
     gc.collect()
     see(
@@ -389,6 +496,12 @@ def transcript(seed):
         list.append,
         dict.get,
         Plain.method,
+        *OWNERS,
+        *IDENTITY_KEYS,
+        DICE,
+        roll,
+        roll(),
+        powers(pick),
     )
     return "\n".join(lines)
 

@@ -1,13 +1,15 @@
-//! Arithmetic on floats, and on integers whose operands and result have at most two digits.
+//! Arithmetic on floats and complex numbers, and on integers whose operands and result have at most 63 bits.
 
 use crate::coverage::case;
-use crate::cpython::{Float, StackRef};
+use crate::cpython::{COMPLEX, Complex, Float, StackRef, fmod, pow};
+use crate::creation::allocate;
+use crate::free_lists::{free_floats, free_ints};
 use crate::machine::Machine;
 use crate::numbers::{
-    DIGIT_BITS, INT_LIMIT, compact_int, float, int, new_compact_int, new_float, new_int, real,
+    DIGIT_BITS, compact_int, float, int, new_compact_int, new_float, new_wide_int, real,
 };
 use crate::opcodes::{operator, units};
-use crate::references::{free_floats, free_ints, require};
+use crate::references::{exactly, require};
 
 /// Leaves where Python would raise, or where the result might not fit into 64 bits.
 #[inline(always)]
@@ -33,8 +35,8 @@ fn of_ints(operator: usize, left: i64, right: i64) -> Option<i64> {
             case(left << right)
         }
         operator::POWER if right == 2 => case(product(left, left)?),
-        operator::ADD => case(left + right),
-        operator::SUBTRACT => case(left - right),
+        operator::ADD => case(left.checked_add(right)?),
+        operator::SUBTRACT => case(left.checked_sub(right)?),
         operator::MULTIPLY => case(product(left, right)?),
         _ => return None,
     })
@@ -43,7 +45,9 @@ fn of_ints(operator: usize, left: i64, right: i64) -> Option<i64> {
 /// `checked_mul` would call a library function for 128 bits.
 #[inline(always)]
 fn product(left: i64, right: i64) -> Option<i64> {
-    require((left as f64 * right as f64).abs() < INT_LIMIT as f64)?;
+    /// It is below the limit of `i64` by far more than the estimate's error.
+    const LIMIT: f64 = 9.2e18;
+    require((left as f64 * right as f64).abs() < LIMIT)?;
     Some(left * right)
 }
 
@@ -56,6 +60,32 @@ fn of_reals(operator: usize, left: f64, right: f64) -> Option<f64> {
         operator::SUBTRACT => case(left - right),
         _ => return None,
     })
+}
+
+/// Applies an operator that needs the C library. Leaves for the operands that CPython treats specially.
+#[inline(always)]
+fn of_reals_with_library(operator: usize, left: f64, right: f64) -> Option<f64> {
+    require(left.is_finite() && right.is_finite())?;
+    let result = match operator {
+        operator::POWER if left > 0.0 || right == 2.0 => case(pow(left.abs(), right)),
+        operator::REMAINDER if left > 0.0 && right > 0.0 => case(fmod(left, right)),
+        _ => return None,
+    };
+    require(result.is_finite())?;
+    Some(result)
+}
+
+#[inline(always)]
+fn of_complex_numbers(operator: usize, [a, b]: [f64; 2], [c, d]: [f64; 2]) -> Option<[f64; 2]> {
+    let parts = match operator {
+        operator::ADD => case([a + c, b + d]),
+        operator::SUBTRACT => case([a - c, b - d]),
+        operator::MULTIPLY => case([a * c - b * d, a * d + b * c]),
+        _ => return None,
+    };
+    // CPython tries to recover infinities from a product that is NaN.
+    require(!parts[0].is_nan() && !parts[1].is_nan())?;
+    Some(parts)
 }
 
 impl Machine {
@@ -93,7 +123,7 @@ impl Machine {
             (Some(left), Some(right)) => (left - right).into(),
             _ => of_ints(operator, int(left.object())?, int(right.object())?)?,
         };
-        self.replace_ints(new_int(value)?)
+        self.replace_ints(new_wide_int(value, self.may_call)?)
     }
 
     #[inline(always)]
@@ -118,13 +148,34 @@ impl Machine {
             && let Some(first) = int(left.object())
             && let Some(second) = int(right.object())
         {
-            return self.replace_ints(new_int(of_ints(operator, first, second)?)?);
+            let value = of_ints(operator, first, second)?;
+            return self.replace_ints(new_wide_int(value, self.may_call)?);
         }
-        let value = of_reals(operator, real(left.object())?, real(right.object())?)?;
-        let result = new_float(value)?;
+        if self.may_call && (*left.object()).class == COMPLEX {
+            return self.on_complex_numbers(operator);
+        }
+        let (first, second) = (real(left.object())?, real(right.object())?);
+        let value = match of_reals(operator, first, second) {
+            None if self.may_call => of_reals_with_library(operator, first, second),
+            value => value,
+        };
+        let result = new_float(value?)?;
         right.release();
         left.release();
         self.replace::<2>(result);
+        self.advance(units::BINARY_OP)
+    }
+
+    #[inline(always)]
+    unsafe fn on_complex_numbers(&mut self, operator: usize) -> Option<()> {
+        let parts = |it: StackRef| Some((*exactly::<Complex>(it.object(), COMPLEX)?).parts);
+        let [left, right] = self.operands();
+        let value = of_complex_numbers(operator, parts(left)?, parts(right)?)?;
+        self.check_release_of_both()?;
+        let result = allocate::<(), Complex>(COMPLEX, size_of::<Complex>())?;
+        (*result).parts = value;
+        self.release_both();
+        self.replace::<2>(StackRef(result as usize));
         self.advance(units::BINARY_OP)
     }
 

@@ -1,8 +1,9 @@
-//! Instructions that load and store attributes, where the inline cache knows the owner's type.
+//! Instructions that load and store attributes.
 
 use crate::coverage::case;
-use crate::cpython::{InlineValues, MODULE, Module, Object, StackRef, Type};
-use crate::machine::{Machine, store};
+use crate::cpython::{FUNCTION, MODULE, Module, OBJECT, Object, StackRef, Type};
+use crate::instances::{class_attribute, inline_values, own_slot, values_of};
+use crate::machine::Machine;
 use crate::opcodes::units;
 use crate::references::{exactly, prefix_of, require};
 
@@ -11,16 +12,6 @@ const TYPE_VERSION: usize = 2;
 const OFFSET: usize = 4;
 const KEYS_VERSION: usize = 4;
 pub(crate) const DESCRIPTOR: usize = 6;
-
-/// Returns an instance's attributes, unless they have moved into a dictionary.
-#[inline(always)]
-unsafe fn inline_values(owner: *mut Object) -> Option<*mut InlineValues> {
-    let values = owner
-        .byte_add((*(*owner).class).instance_bytes)
-        .cast::<InlineValues>();
-    require((*values).is_valid != 0)?;
-    Some(values)
-}
 
 impl Machine {
     /// Returns the object on top of the stack, if its type is the cached one.
@@ -49,9 +40,8 @@ impl Machine {
     unsafe fn load_attribute(&mut self, attribute: *mut Object) -> Option<()> {
         let owner = self.top();
         require(!attribute.is_null())?;
-        owner.check_shared()?;
-        owner.release_shared();
         self.replace::<1>(StackRef::new(attribute));
+        self.release_last(owner);
         self.push_null_for_call();
         self.advance(units::LOAD_ATTR)
     }
@@ -87,14 +77,16 @@ impl Machine {
     #[inline(always)]
     pub(crate) unsafe fn load_from_class_of_instance(&mut self) -> Option<()> {
         self.check_not_hidden()?;
+        // CPython releases the owner first.
+        self.top().check_shared()?;
         self.load_attribute(self.cached(DESCRIPTOR))
     }
 
-    /// Puts the cached method below its owner, which becomes `self`.
+    /// Puts `method` below its owner, which becomes `self`.
     #[inline(always)]
-    unsafe fn load_method(&mut self) -> Option<()> {
+    unsafe fn load_method(&mut self, method: *mut Object) -> Option<()> {
         let owner = self.top();
-        self.replace::<1>(StackRef::new(self.cached(DESCRIPTOR)));
+        self.replace::<1>(StackRef::new(method));
         self.push(owner);
         self.advance(units::LOAD_ATTR)
     }
@@ -102,19 +94,38 @@ impl Machine {
     #[inline(always)]
     pub(crate) unsafe fn load_method_without_dict(&mut self) -> Option<()> {
         self.known_owner()?;
-        self.load_method()
+        self.load_method(self.cached(DESCRIPTOR))
     }
 
     #[inline(always)]
     pub(crate) unsafe fn load_method_with_values(&mut self) -> Option<()> {
         self.check_not_hidden()?;
-        self.load_method()
+        self.load_method(self.cached(DESCRIPTOR))
+    }
+
+    /// Loads an attribute or a method of an instance whose type is not the cached one.
+    #[inline(always)]
+    pub(crate) unsafe fn load_any_attribute(&mut self) -> Option<()> {
+        let (owner, name) = (self.top().object(), self.name(self.argument() >> 1));
+        require((*(*owner).class).get_attribute == (*OBJECT).get_attribute)?;
+        let slot = own_slot(owner, name)?;
+        let shared = class_attribute((*owner).class, name)?;
+        let is_method = !shared.is_null() && (*shared).class == FUNCTION;
+        require(is_method || shared.is_null() || (*(*shared).class).descriptor_get == 0)?;
+        if !slot.is_null() && !(*slot).is_null() {
+            case(self.load_attribute(*slot))
+        } else if is_method {
+            require(self.argument() & 1 != 0)?;
+            case(self.load_method(shared))
+        } else {
+            case(self.load_attribute(shared))
+        }
     }
 
     #[inline(always)]
     unsafe fn store_attribute(&mut self, slot: *mut *mut Object) -> Option<()> {
         let [value, owner] = self.operands();
-        store(slot, value, owner, StackRef::NULL)?;
+        self.store(slot, value, owner)?;
         self.discard(2);
         self.advance(units::STORE_ATTR)
     }
@@ -127,13 +138,34 @@ impl Machine {
     #[inline(always)]
     pub(crate) unsafe fn store_instance_value(&mut self) -> Option<()> {
         let owner = self.known_owner()?;
+        self.store_inline_value(owner, self.cached_slot(owner))
+    }
+
+    /// Stores an attribute of an instance whose type is not the cached one.
+    #[inline(always)]
+    pub(crate) unsafe fn store_any_attribute(&mut self) -> Option<()> {
+        let (owner, name) = (self.top().object(), self.name(self.argument()));
+        require((*(*owner).class).set_attribute == (*OBJECT).set_attribute)?;
+        let slot = own_slot(owner, name).filter(|it| !it.is_null())?;
+        let shared = class_attribute((*owner).class, name)?;
+        require(shared.is_null() || (*(*shared).class).descriptor_set == 0)?;
+        // CPython releases its operands only after the old value.
+        StackRef::in_slot(slot).check_release([self.top()])?;
+        case(self.store_inline_value(owner, slot))
+    }
+
+    #[inline(always)]
+    unsafe fn store_inline_value(
+        &mut self,
+        owner: *mut Object,
+        slot: *mut *mut Object,
+    ) -> Option<()> {
         require((*prefix_of(owner)).dict.is_null())?;
         let attributes = inline_values(owner)?;
-        let slot = self.cached_slot(owner);
         let is_new = (*slot).is_null();
         self.store_attribute(slot)?;
         if is_new {
-            let values = case((&raw mut (*attributes).values).cast::<*mut Object>());
+            let values = case(values_of(attributes));
             let order = values.add((*attributes).capacity.into()).cast::<u8>();
             *order.add((*attributes).size.into()) = slot.offset_from(values) as u8;
             (*attributes).size += 1;

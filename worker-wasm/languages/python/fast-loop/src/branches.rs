@@ -1,16 +1,13 @@
 //! Comparisons, truth tests and jumps. A test and the conditional jump after it run as one instruction.
 
+use crate::comparisons::{EQUAL, UNEQUAL, compare_numbers, equal_strings, outcome_of};
 use crate::coverage::case;
 use crate::cpython::{POLLS_SIGNALS, STR, Sized, StackRef, Str, Thread, Type};
-use crate::hash_tables::equal_strings;
+use crate::free_lists::{free_floats, free_ints};
 use crate::machine::Machine;
-use crate::numbers::{compact_int, float, int, real};
+use crate::numbers::{compact_int, float, int};
 use crate::opcodes::{self, units};
-use crate::references::{exactly, free_floats, free_ints, require};
-
-/// Bits of a comparison's argument, which say for which outcomes it is true.
-const IF_UNEQUAL: usize = 0b0111;
-const IF_EQUAL: usize = 0b1000;
+use crate::references::{exactly, require};
 
 // The linker replaces these with the module's global `pause_countdown`, which `pauses.mjs` describes.
 #[link(wasm_import_module = "linker")]
@@ -102,9 +99,7 @@ impl Machine {
 
     #[inline(always)]
     unsafe fn compare<T: PartialOrd>(&self, left: T, right: T) -> bool {
-        // The bits are for unordered, less, greater and equal.
-        let bit = 2 * u32::from(left >= right) + u32::from(left <= right);
-        self.argument() >> bit & 1 != 0
+        self.argument() & outcome_of(left, right) != 0
     }
 
     #[inline(always)]
@@ -129,10 +124,7 @@ impl Machine {
     #[inline(always)]
     pub(crate) unsafe fn compare_any_numbers(&mut self) -> Option<()> {
         let [left, right] = self.operands();
-        let outcome = match (int(left.object()), int(right.object())) {
-            (Some(left), Some(right)) => case(self.compare(left, right)),
-            _ => case(self.compare(real(left.object())?, real(right.object())?)),
-        };
+        let outcome = self.argument() & compare_numbers(left.object(), right.object())? != 0;
         left.release();
         right.release();
         self.conclude(outcome, 2, units::COMPARE_OP)
@@ -144,30 +136,24 @@ impl Machine {
         let [left, right] = self.operands();
         let string = |it: StackRef| exactly::<Str>(it.object(), STR);
         let outcomes = match equal_strings(string(left)?, string(right)?)? {
-            true => IF_EQUAL,
-            false => IF_UNEQUAL,
+            true => EQUAL,
+            false => UNEQUAL,
         };
-        self.conclude_for_two(self.argument() & outcomes != 0, units::COMPARE_OP)
+        self.check_release_of_both()?;
+        self.release_both();
+        self.conclude(self.argument() & outcomes != 0, 2, units::COMPARE_OP)
     }
 
     #[inline(always)]
     pub(crate) unsafe fn compare_identities(&mut self) -> Option<()> {
-        let [left, right] = self.operands();
-        self.conclude_for_two(
-            (left.object() == right.object()) != (self.argument() != 0),
-            1,
-        )
-    }
-
-    #[inline(always)]
-    unsafe fn conclude_for_two(&mut self, outcome: bool, length: usize) -> Option<()> {
         let [left, right] = self.operands();
         left.check_shared()?;
         right.check_shared()?;
         left.check_release([right])?;
         right.release_shared();
         left.release();
-        self.conclude(outcome, 2, length)
+        let outcome = (left.object() == right.object()) != (self.argument() != 0);
+        self.conclude(outcome, 2, 1)
     }
 
     /// Ends a truth test of the object on top of the stack.

@@ -4,23 +4,19 @@
 
 use crate::coverage::case;
 use crate::cpython::{
-    BUILTIN_FUNCTION, BUILTIN_METHOD, BYTES, BuiltinFunction, BuiltinMethod, DICT, FLOAT, INT,
-    LIST, List, Object, STR, StackRef, TUPLE, definitions, interpreter,
+    BUILTIN_FUNCTION, BYTES, BuiltinFunction, DICT, FLOAT, INT, LIST, Object, STR, StackRef, TUPLE,
+    definitions, interpreter,
 };
-use crate::hash_tables::find_in_dict;
+use crate::instances::is_instance;
 use crate::machine::Machine;
 use crate::numbers::{
     INT_LIMIT, compact_int, float, new_compact_int, new_float, new_int, real, small_int,
 };
 use crate::opcodes::units;
+use crate::powers::f64_sqrt;
 use crate::references::{exactly, require};
-use crate::sequences::{append, ascii, length};
-
-// The linker replaces this with the instruction, which `core` does not offer on stable Rust.
-#[link(wasm_import_module = "linker")]
-unsafe extern "C" {
-    fn f64_sqrt(value: f64) -> f64;
-}
+use crate::sequences::length;
+use crate::strings::ascii;
 
 #[inline(always)]
 unsafe fn definition_of(callable: StackRef) -> Option<usize> {
@@ -75,10 +71,7 @@ impl Machine {
                 let value = real(argument).filter(|it| *it >= 0.0)?;
                 case(new_float(f64_sqrt(value))?)
             }
-            definitions::ORD => {
-                let text = ascii(argument).filter(|_| length(argument) == 1)?;
-                case(small_int((*text).into()))
-            }
+            definitions::ORD if let [code] = ascii(argument)? => case(small_int((*code).into())),
             _ => return None,
         };
         self.end_unary_call(result)
@@ -100,46 +93,55 @@ impl Machine {
         self.end_unary_call(result)
     }
 
-    /// Calls `min` or `max` with two numbers.
+    /// Calls `min` or `max` with several numbers.
     #[inline(always)]
     pub(crate) unsafe fn call_min_or_max(&mut self) -> Option<()> {
-        require(self.argument() == 2)?;
-        let [callable, owner, first, second] = self.operands();
+        let count = self.argument();
+        let operands = self.slot(count + 2);
+        let (callable, arguments) = (*operands, operands.add(2));
         let definition = definition_of(callable)?;
-        require(owner == StackRef::NULL)?;
-        require(definition == definitions::MIN || definition == definitions::MAX)?;
-        let (left, right) = (real(first.object())?, real(second.object())?);
+        require(count >= 2 && *operands.add(1) == StackRef::NULL)?;
+        let sign = match definition {
+            definitions::MIN => case(-1.0),
+            definitions::MAX => case(1.0),
+            _ => return None,
+        };
         self.check_no_event()?;
         callable.check_shared()?;
-        // Of equal or unordered values, both functions return the first.
-        let is_second = match definition {
-            definitions::MIN => case(right < left),
-            _ => case(right > left),
-        };
-        let (result, other) = if is_second {
-            (second, first)
-        } else {
-            (first, second)
-        };
-        self.replace::<4>(result.owned());
-        other.release();
+        let (mut best, mut best_value) = (*arguments, sign * real((*arguments).object())?);
+        for index in 1..count {
+            let argument = *arguments.add(index);
+            let value = sign * real(argument.object())?;
+            // Of equal or unordered values, both functions return the first.
+            if value > best_value {
+                (best, best_value) = case((argument, value));
+            }
+        }
+        *operands = StackRef::new(best.object());
+        for index in 0..count {
+            (*arguments.add(index)).release();
+        }
         callable.release_shared();
+        self.discard(count + 1);
         self.advance(units::CALL)
     }
 
-    /// Calls `isinstance` with an object of exactly that class.
     #[inline(always)]
     pub(crate) unsafe fn call_isinstance(&mut self) -> Option<()> {
         require(self.argument() == 2)?;
         let [callable, owner, instance, class] = self.operands();
         require(owner == StackRef::NULL && callable.object() == (*interpreter()).isinstance)?;
-        require((*instance.object()).class == class.object().cast_const().cast())?;
-        // The interpreter keeps the function alive, and the instance its class.
-        instance.check_release([callable])?;
+        let outcome = (*instance.object()).class == class.object().cast_const().cast() || {
+            require(self.may_call)?;
+            is_instance(instance.object(), class.object())?
+        };
+        // The interpreter keeps the function alive.
+        instance.check_release([callable, class])?;
+        class.check_shared()?;
         instance.release();
         class.release_shared();
         callable.release_shared();
-        self.replace::<4>(StackRef::boolean(true));
+        self.replace::<4>(StackRef::boolean(outcome));
         self.advance(units::CALL)
     }
 
@@ -148,66 +150,11 @@ impl Machine {
         let [callable, list, item] = self.operands();
         require(callable.object() == (*interpreter()).list_append && list != StackRef::NULL)?;
         list.check_shared()?;
-        append(exactly(list.object(), LIST)?, item)?;
+        self.append(exactly(list.object(), LIST)?, item)?;
         list.release_shared();
         callable.release_shared();
         self.discard(3);
         // The next instruction would only discard the result.
         self.advance(units::CALL + 1)
     }
-
-    /// Calls `dict.get` or `list.pop`. Their types keep these methods alive.
-    #[inline(always)]
-    pub(crate) unsafe fn call_method(&mut self) -> Option<()> {
-        let count = self.argument();
-        let operands = self.slot(count + 2);
-        let (callable, owner) = (*operands, *operands.add(1));
-        let method = exactly::<BuiltinMethod>(callable.object(), BUILTIN_METHOD)?;
-        require(owner != StackRef::NULL)?;
-        owner.check_shared()?;
-        self.check_no_event()?;
-        *operands = match ((*method).definition, count) {
-            (definitions::DICT_GET, 1 | 2) => {
-                let default = if count == 2 {
-                    self.top()
-                } else {
-                    StackRef::none()
-                };
-                get(owner, *operands.add(2), default)?
-            }
-            (definitions::LIST_POP, 0) => case(pop(owner)?),
-            _ => return None,
-        };
-        owner.release_shared();
-        callable.release_shared();
-        self.discard(count + 1);
-        self.advance(units::CALL)
-    }
-}
-
-/// Releases `key` and `default`.
-#[inline(always)]
-unsafe fn get(dict: StackRef, key: StackRef, default: StackRef) -> Option<StackRef> {
-    let entry = find_in_dict(dict.object(), key.object())?;
-    key.check_release_deep([dict, default])?;
-    let result = if entry.is_null() {
-        case(default.owned())
-    } else {
-        default.check_release([dict, key])?;
-        let value = case(StackRef::new((*entry).value));
-        default.release();
-        value
-    };
-    key.release_deep();
-    Some(result)
-}
-
-/// Leaves if the list would shrink its array.
-#[inline(always)]
-unsafe fn pop(list: StackRef) -> Option<StackRef> {
-    let list = exactly::<List>(list.object(), LIST)?;
-    let remaining = (*list).length.checked_sub(1)?;
-    require(remaining > 0 && remaining.cast_signed() >= (*list).capacity / 2)?;
-    (*list).length = remaining;
-    Some(StackRef::taken(*(*list).items.add(remaining)))
 }

@@ -33,43 +33,105 @@ exported! {
     TRUE: *mut Object = "_Py_TrueStruct";
     FALSE: *mut Object = "_Py_FalseStruct";
 
+    BOUND_METHOD: *const Type = "PyMethod_Type";
     BUILTIN_FUNCTION: *const Type = "PyCFunction_Type";
     BUILTIN_METHOD: *const Type = "PyMethodDescr_Type";
     BYTES: *const Type = "PyBytes_Type";
     BYTE_ARRAY: *const Type = "PyByteArray_Type";
+    COMPLEX: *const Type = "PyComplex_Type";
     COROUTINE: *const Type = "PyCoro_Type";
     DICT: *const Type = "PyDict_Type";
+    DICT_ITEM_ITERATOR: *const Type = "PyDictIterItem_Type";
+    DICT_KEY_ITERATOR: *const Type = "PyDictIterKey_Type";
+    DICT_VALUE_ITERATOR: *const Type = "PyDictIterValue_Type";
     ENUMERATE: *const Type = "PyEnum_Type";
     FLOAT: *const Type = "PyFloat_Type";
     FROZEN_SET: *const Type = "PyFrozenSet_Type";
     FUNCTION: *const Type = "PyFunction_Type";
     GENERATOR: *const Type = "PyGen_Type";
+    GETTER: *const Type = "PyGetSetDescr_Type";
     INT: *const Type = "PyLong_Type";
     LIST: *const Type = "PyList_Type";
     LIST_ITERATOR: *const Type = "PyListIter_Type";
     MODULE: *const Type = "PyModule_Type";
+    OBJECT: *const Type = "PyBaseObject_Type";
+    RANGE: *const Type = "PyRange_Type";
     RANGE_ITERATOR: *const Type = "PyRangeIter_Type";
     SET: *const Type = "PySet_Type";
+    SLICE: *const Type = "PySlice_Type";
+    SLOT_WRAPPER: *const Type = "PyWrapperDescr_Type";
     STR: *const Type = "PyUnicode_Type";
     TUPLE: *const Type = "PyTuple_Type";
     TUPLE_ITERATOR: *const Type = "PyTupleIter_Type";
+    TYPE: *const Type = "PyType_Type";
     ZIP: *const Type = "PyZip_Type";
 }
 
 #[link(wasm_import_module = "pyodide")]
 unsafe extern "C" {
+    pub(crate) fn PyMem_Free(memory: *mut *mut Object);
+    pub(crate) fn PyMem_Malloc(bytes: usize) -> *mut *mut Object;
+    pub(crate) fn PyMem_Realloc(memory: *mut *mut Object, bytes: usize) -> *mut *mut Object;
     pub(crate) fn PyObject_Free(memory: *mut Object);
+    pub(crate) fn PyObject_Hash(object: *mut Object) -> i32;
+    pub(crate) fn PyObject_Malloc(bytes: usize) -> *mut Object;
+    pub(crate) fn _PyEval_FrameClearAndPop(thread: *mut Thread, frame: *mut Frame);
+    pub(crate) fn _Py_Dealloc(object: *mut Object);
+
+    pub(crate) safe fn cos(value: f64) -> f64;
+    pub(crate) safe fn exp(value: f64) -> f64;
+    pub(crate) safe fn fmod(dividend: f64, divisor: f64) -> f64;
+    pub(crate) safe fn hypot(first: f64, second: f64) -> f64;
+    pub(crate) safe fn log(value: f64) -> f64;
+    pub(crate) safe fn pow(base: f64, exponent: f64) -> f64;
+    pub(crate) safe fn sin(value: f64) -> f64;
+    pub(crate) safe fn tanh(value: f64) -> f64;
+}
+
+#[link(wasm_import_module = "unexported")]
+unsafe extern "C" {
+    /// Returns the next word of a `random.Random`.
+    pub(crate) fn genrand_uint32(generator: *mut Object) -> u32;
+}
+
+/// Data that Pyodide does not export.
+pub(crate) mod unexported {
+    use super::{Code, Object, Type};
+
+    pub(crate) const ASCII_ITERATOR: *const Type = 3_223_120 as _;
+    /// `_Py_InitCleanup`, the code that runs after `__init__`.
+    pub(crate) const AFTER_INIT: *mut Code = 3_577_488 as _;
+    /// The strings `"__class__"` and `"__setitem__"`.
+    pub(crate) const CLASS_NAME: *mut Object = 3_265_604 as _;
+    pub(crate) const SET_ITEM_NAME: *mut Object = 3_269_484 as _;
+
+    /// The table indices of `array_subscr`, `array_ass_subscr` and `subtype_dealloc`.
+    pub(crate) const LOAD_FROM_ARRAY: usize = 2748;
+    pub(crate) const STORE_IN_ARRAY: usize = 2749;
+    pub(crate) const FREE_INSTANCE: usize = 1267;
 }
 
 /// The addresses of the `PyMethodDef` of some built-in functions and methods. Pyodide does not export them.
 pub(crate) mod definitions {
     pub(crate) const ABS: usize = 3_229_504;
+    pub(crate) const CHR: usize = 3_229_616;
     pub(crate) const MAX: usize = 3_229_952;
     pub(crate) const MIN: usize = 3_229_968;
     pub(crate) const ORD: usize = 3_230_032;
+    pub(crate) const CEIL: usize = 3_614_016;
+    pub(crate) const COS: usize = 3_614_048;
+    pub(crate) const EXP: usize = 3_614_144;
+    pub(crate) const FLOOR: usize = 3_614_224;
+    pub(crate) const LOG: usize = 3_614_480;
+    pub(crate) const SIN: usize = 3_614_608;
     pub(crate) const SQRT: usize = 3_614_640;
+    pub(crate) const TANH: usize = 3_614_672;
     pub(crate) const DICT_GET: usize = 3_192_784;
+    pub(crate) const INT_BIT_LENGTH: usize = 3_191_664;
     pub(crate) const LIST_POP: usize = 3_190_272;
+    pub(crate) const RANDOM_BITS: usize = 3_609_888;
+    pub(crate) const RANDOM_FLOAT: usize = 3_609_824;
+    pub(crate) const SET_ADD: usize = 3_210_256;
 }
 
 /// `PyObject`.
@@ -86,31 +148,81 @@ pub(crate) struct Sized {
     pub(crate) length: usize,
 }
 
-/// `PyHeapTypeObject`. A static type has the fields up to `version`.
+/// `PyHeapTypeObject`. A static type has the fields up to `finalize`. Each `usize` after `instance_bytes` is a
+/// function's table index, or zero.
 #[repr(C)]
 pub(crate) struct Type {
     _head: Skipped<16>,
     pub(crate) instance_bytes: usize,
-    _slots: Skipped<64>,
+    _item_bytes: Skipped<4>,
+    pub(crate) deallocate: usize,
+    _before_protocols: Skipped<24>,
+    pub(crate) sequence: *const SequenceSlots,
+    pub(crate) mapping: *const MappingSlots,
+    pub(crate) hash: usize,
+    _before_attributes: Skipped<8>,
+    pub(crate) get_attribute: usize,
+    pub(crate) set_attribute: usize,
+    _buffer: Skipped<4>,
     pub(crate) flags: u32,
-    _more_slots: Skipped<104>,
+    _before_base: Skipped<40>,
+    pub(crate) base: *const Type,
+    _dict: Skipped<4>,
+    pub(crate) descriptor_get: usize,
+    pub(crate) descriptor_set: usize,
+    _before_order: Skipped<28>,
+    /// The method resolution order.
+    pub(crate) order: *mut Tuple,
+    _before_finalizers: Skipped<12>,
+    pub(crate) legacy_finalize: usize,
     pub(crate) version: u32,
-    _heap_slots: Skipped<244>,
-    pub(crate) shared_keys: *const DictKeys,
+    pub(crate) finalize: usize,
+    _heap_slots: Skipped<240>,
+    pub(crate) shared_keys: *mut DictKeys,
+    _names: Skipped<12>,
+    /// The methods `__getitem__` and `__init__`, once an instruction was specialised for them.
+    pub(crate) item_getter: *mut Function,
+    pub(crate) item_getter_version: u32,
+    pub(crate) initialiser: *mut Function,
 }
 
 impl Type {
+    pub(crate) const HAS_INLINE_VALUES: u32 = 1 << 2;
+    pub(crate) const IS_ON_HEAP: u32 = 1 << 9;
     pub(crate) const HAS_GC: u32 = 1 << 14;
+    pub(crate) const IS_DICT: u32 = 1 << 29;
     pub(crate) const IS_TYPE: u32 = 1 << 31;
 }
 
-/// The fields that precede an instance with a managed dictionary. Any object with a collector has the last two.
+/// `PySequenceMethods`.
+#[repr(C)]
+pub(crate) struct SequenceSlots {
+    _start: Skipped<28>,
+    pub(crate) contains: usize,
+}
+
+/// `PyMappingMethods`.
+#[repr(C)]
+pub(crate) struct MappingSlots {
+    _length: Skipped<4>,
+    pub(crate) load: usize,
+    pub(crate) store: usize,
+}
+
+/// `PyGC_Head`, which precedes each object that the collector can track. The two lowest bits of each link are flags.
+#[repr(C)]
+pub(crate) struct Links {
+    /// Zero while the collector does not track the object.
+    pub(crate) next: usize,
+    pub(crate) previous: usize,
+}
+
+/// The fields that precede an instance with a managed dictionary.
 #[repr(C)]
 pub(crate) struct Prefix {
+    pub(crate) weak_references: *mut Object,
     pub(crate) dict: *mut Object,
-    /// Zero while the collector does not track the object.
-    pub(crate) next_tracked: usize,
-    _previous_tracked: usize,
+    _links: Links,
 }
 
 /// `PyFloatObject`.
@@ -120,6 +232,14 @@ pub(crate) struct Float {
     pub(crate) value: f64,
 }
 
+/// `PyComplexObject`.
+#[repr(C)]
+pub(crate) struct Complex {
+    _head: Object,
+    /// The real part comes first.
+    pub(crate) parts: [f64; 2],
+}
+
 /// `PyLongObject`. `malloc` rounds the smallest one up, so each can hold two digits.
 #[repr(C)]
 pub(crate) struct Int {
@@ -127,7 +247,7 @@ pub(crate) struct Int {
     /// The number of digits times 8, plus 0 for a positive value, 1 for zero, or 2 for a negative one.
     pub(crate) tag: u32,
     /// Digits of 30 bits, lowest first.
-    pub(crate) digits: [u32; 2],
+    pub(crate) digits: [u32; 3],
 }
 
 /// `PyASCIIObject`.
@@ -144,6 +264,8 @@ pub(crate) struct Str {
 
 impl Str {
     pub(crate) const COMPACT_ASCII: u32 = 0b110_0000;
+    /// The low byte of `state` in a string of ASCII characters that is neither interned nor static.
+    pub(crate) const PLAIN_ASCII: u8 = 0b110_0100;
 }
 
 /// `PyBytesObject`.
@@ -160,6 +282,24 @@ pub(crate) struct ByteArray {
     _head: Sized,
     _buffer: Skipped<8>,
     pub(crate) content: *mut u8,
+}
+
+/// `arrayobject`.
+#[repr(C)]
+pub(crate) struct Array {
+    _head: Sized,
+    pub(crate) items: *mut u8,
+    _capacity: Skipped<4>,
+    pub(crate) type_code: *const u8,
+}
+
+/// `PySliceObject`.
+#[repr(C)]
+pub(crate) struct Slice {
+    _head: Object,
+    pub(crate) start: *mut Object,
+    pub(crate) stop: *mut Object,
+    pub(crate) step: *mut Object,
 }
 
 /// `PyTupleObject`.
@@ -185,7 +325,8 @@ pub(crate) struct List {
 /// `PyDictObject`.
 #[repr(C)]
 pub(crate) struct Dict {
-    _head: Sized,
+    _head: Object,
+    pub(crate) length: usize,
     /// The low byte has a bit for each watcher.
     pub(crate) watchers: u64,
     pub(crate) keys: *mut DictKeys,
@@ -202,7 +343,9 @@ pub(crate) struct DictKeys {
     /// `GENERAL` for entries of the type `DictEntry`. Otherwise they are of the type `StrEntry`.
     pub(crate) kind: u8,
     pub(crate) version: u32,
-    _usage: Skipped<8>,
+    pub(crate) free_entries: isize,
+    /// Deleted entries count too.
+    pub(crate) used_entries: usize,
     pub(crate) indices: [u8; 0],
 }
 
@@ -231,7 +374,7 @@ pub(crate) struct StrEntry {
 pub(crate) struct InlineValues {
     pub(crate) capacity: u8,
     pub(crate) size: u8,
-    _is_embedded: u8,
+    pub(crate) is_embedded: u8,
     pub(crate) is_valid: u8,
     pub(crate) values: [*mut Object; 0],
 }
@@ -240,9 +383,11 @@ pub(crate) struct InlineValues {
 #[repr(C)]
 pub(crate) struct Set {
     _head: Object,
-    _usage: Skipped<8>,
+    /// Deleted entries count too.
+    pub(crate) used_entries: usize,
+    pub(crate) length: usize,
     pub(crate) mask: usize,
-    pub(crate) table: *const SetEntry,
+    pub(crate) table: *mut SetEntry,
 }
 
 /// `setentry`. The key of an unused one is null, and the hash of a deleted one is -1.
@@ -275,13 +420,26 @@ pub(crate) struct RangeIterator {
     pub(crate) remaining: i32,
 }
 
-/// `_PyListIterObject` and `_PyTupleIterObject`.
+/// `_PyListIterObject`, `_PyTupleIterObject` and `unicodeiterobject`.
 #[repr(C)]
 pub(crate) struct SequenceIterator {
     _head: Object,
     pub(crate) index: usize,
     /// Null once the iterator is exhausted.
     pub(crate) sequence: *mut Object,
+}
+
+/// `dictiterobject`.
+#[repr(C)]
+pub(crate) struct DictIterator {
+    _head: Object,
+    /// Null once the iterator is exhausted.
+    pub(crate) dict: *mut Dict,
+    pub(crate) expected_length: usize,
+    pub(crate) index: usize,
+    /// As in `TupleMaker`.
+    pub(crate) result: *mut Tuple,
+    pub(crate) remaining: usize,
 }
 
 /// `enumobject` and `zipobject`.
@@ -301,14 +459,25 @@ pub(crate) struct TupleMaker {
 pub(crate) struct BuiltinFunction {
     _head: Object,
     pub(crate) definition: usize,
+    pub(crate) receiver: *mut Object,
 }
 
-/// `PyMethodDescrObject`.
+/// `PyMethodDescrObject`. The other built-in descriptors have the fields up to `name`.
 #[repr(C)]
-pub(crate) struct BuiltinMethod {
+pub(crate) struct Descriptor {
     _head: Object,
-    _names: Skipped<12>,
+    pub(crate) owner: *const Type,
+    pub(crate) name: *mut Object,
+    _qualified_name: Skipped<4>,
     pub(crate) definition: usize,
+}
+
+/// `PyMethodObject`.
+#[repr(C)]
+pub(crate) struct BoundMethod {
+    _head: Object,
+    pub(crate) function: *mut Object,
+    pub(crate) receiver: *mut Object,
 }
 
 /// `PyFunctionObject`.
@@ -331,7 +500,8 @@ pub(crate) struct Function {
 pub(crate) struct Code {
     _head: Sized,
     pub(crate) constants: *mut Tuple,
-    _names: Skipped<8>,
+    pub(crate) names: *mut Tuple,
+    _handlers: Skipped<4>,
     pub(crate) flags: u32,
     pub(crate) argument_count: usize,
     _positional_only_count: usize,
@@ -453,12 +623,42 @@ pub(crate) struct FreeList {
 impl FreeList {
     pub(crate) const MAX_NUMBERS: i32 = 100;
     pub(crate) const MAX_TUPLES: i32 = 2000;
+    pub(crate) const MAX_LISTS: i32 = 80;
+    pub(crate) const MAX_SEQUENCE_ITERATORS: i32 = 10;
+    pub(crate) const MAX_RANGE_ITERATORS: i32 = 6;
+}
+
+/// `struct _gc_runtime_state`.
+#[repr(C)]
+pub(crate) struct Collector {
+    _start: Skipped<8>,
+    pub(crate) is_enabled: i32,
+    _debug: Skipped<4>,
+    /// The head of the young generation's circular list.
+    pub(crate) young: Links,
+    /// CPython asks for a collection once `young_count` exceeds this.
+    pub(crate) young_threshold: i32,
+    pub(crate) young_count: i32,
+    _older: Skipped<96>,
+    pub(crate) tracked_count: i32,
+    _work: Skipped<4>,
+    pub(crate) visited_space: usize,
+}
+
+/// `struct type_cache_entry`: what a name means in the type with this version.
+#[repr(C)]
+pub(crate) struct CachedAttribute {
+    pub(crate) version: u32,
+    pub(crate) name: *mut Object,
+    pub(crate) value: *mut Object,
 }
 
 /// `PyInterpreterState`. Pyodide has only the main interpreter.
 #[repr(C)]
 pub(crate) struct Interpreter {
-    _start: Skipped<4472>,
+    _start: Skipped<3740>,
+    pub(crate) collector: Collector,
+    _before_evaluator: Skipped<592>,
     /// A replacement for the bytecode interpreter (PEP 523), or zero.
     pub(crate) frame_evaluator: usize,
     _middle: Skipped<1324>,
@@ -466,7 +666,14 @@ pub(crate) struct Interpreter {
     pub(crate) free_ints: FreeList,
     /// One list for each length from 1.
     pub(crate) free_tuples: [FreeList; 20],
-    _end: Skipped<107_828>,
+    pub(crate) free_lists: FreeList,
+    pub(crate) free_list_iterators: FreeList,
+    pub(crate) free_tuple_iterators: FreeList,
+    _other_free_lists: Skipped<32>,
+    pub(crate) free_range_iterators: FreeList,
+    _before_attributes: Skipped<36_332>,
+    pub(crate) class_attributes: [CachedAttribute; 4096],
+    _end: Skipped<22_280>,
     pub(crate) isinstance: *mut Object,
     pub(crate) len: *mut Object,
     pub(crate) list_append: *mut Object,

@@ -4,8 +4,28 @@ use crate::coverage::case;
 use crate::cpython::{CodeUnit, Frame, LIST, RUNTIME, STR, StackRef, Thread};
 use crate::machine::Machine;
 use crate::opcodes::*;
-use crate::references::bound_free_lists;
 use crate::sequences::Sequence;
+
+/// Runs an instruction apart from the loop.
+macro_rules! apart {
+    ($it:ident.$($run:tt)*) => {
+        $it.apart(#[inline(always)] |$it| $it.$($run)*)
+    };
+}
+
+/// Runs an instruction in the loop if it can do without a call, and otherwise apart from it.
+macro_rules! anywhere {
+    ($it:ident.$($run:tt)*) => {
+        $it.$($run)*.or_else(#[inline(always)] || apart!($it.$($run)*))
+    };
+}
+
+/// Runs an instruction that is not specialised for its operands.
+macro_rules! adaptive {
+    ($place:ident, $it:ident.$($run:tt)*) => {
+        $place!($it.adaptively(#[inline(always)] |$it| $it.$($run)*))
+    };
+}
 
 /// Runs instructions from `next`, and returns the first that is left to CPython. That belongs to the thread's current
 /// frame, in which the end of the stack is stored.
@@ -18,10 +38,14 @@ unsafe extern "C" fn fast_loop(
 ) -> *mut CodeUnit {
     let mut machine = Machine::new(thread, frame, next, stack_end);
     if (*RUNTIME).reference_tracer == 0 {
-        while step(&mut machine).is_some() {}
+        loop {
+            while step(&mut machine).is_some() && machine.free_dying().is_some() {}
+            if machine.balance_free_lists().is_none() {
+                break;
+            }
+        }
     }
     (*machine.frame).stack_end = machine.stack_end();
-    bound_free_lists();
     machine.next
 }
 
@@ -31,7 +55,7 @@ unsafe fn step(it: &mut Machine) -> Option<()> {
     match it.opcode() {
         NOP | NOT_TAKEN => case(it.advance(1)?),
         PUSH_NULL => case(it.load(StackRef::NULL)?),
-        POP_TOP => case(it.pop_top()?),
+        POP_TOP | POP_ITER => case(it.pop_top()?),
         COPY => case(it.copy()?),
         SWAP => case(it.swap()?),
         LOAD_SMALL_INT => case(it.load_small_int()?),
@@ -50,26 +74,32 @@ unsafe fn step(it: &mut Machine) -> Option<()> {
         STORE_DEREF => case(it.store_in_cell()?),
         LOAD_GLOBAL_MODULE => case(it.load_global(false)?),
         LOAD_GLOBAL_BUILTIN => case(it.load_global(true)?),
+        LOAD_NAME => case(apart!(it.load_name())?),
+        STORE_NAME => case(apart!(it.store_name(false))?),
+        STORE_GLOBAL => case(apart!(it.store_name(true))?),
 
-        LOAD_ATTR_INSTANCE_VALUE => case(it.load_instance_value()?),
+        LOAD_ATTR => case(load_any_attribute(it)?),
+        LOAD_ATTR_INSTANCE_VALUE => case(it.load_instance_value().or_else(#[inline(always)] || load_any_attribute(it))?),
         LOAD_ATTR_SLOT => case(it.load_slot()?),
         LOAD_ATTR_MODULE => case(it.load_from_module()?),
         LOAD_ATTR_CLASS => case(it.load_from_class()?),
-        LOAD_ATTR_NONDESCRIPTOR_WITH_VALUES => case(it.load_from_class_of_instance()?),
+        LOAD_ATTR_NONDESCRIPTOR_WITH_VALUES => case(it.load_from_class_of_instance().or_else(#[inline(always)] || load_any_attribute(it))?),
         LOAD_ATTR_METHOD_NO_DICT => case(it.load_method_without_dict()?),
-        LOAD_ATTR_METHOD_WITH_VALUES => case(it.load_method_with_values()?),
+        LOAD_ATTR_METHOD_WITH_VALUES => case(it.load_method_with_values().or_else(#[inline(always)] || load_any_attribute(it))?),
         LOAD_ATTR_PROPERTY => case(it.call_getter()?),
-        STORE_ATTR_INSTANCE_VALUE => case(it.store_instance_value()?),
+        STORE_ATTR => case(store_any_attribute(it)?),
+        STORE_ATTR_INSTANCE_VALUE => case(it.store_instance_value().or_else(#[inline(always)] || store_any_attribute(it))?),
         STORE_ATTR_SLOT => case(it.store_slot()?),
 
         BINARY_OP_ADD_FLOAT => case(it.on_floats(|left, right| left + right)?),
         BINARY_OP_SUBTRACT_FLOAT => case(it.on_floats(|left, right| left - right)?),
         BINARY_OP_MULTIPLY_FLOAT => case(it.on_floats(|left, right| left * right)?),
-        BINARY_OP_ADD_INT => case(it.on_ints(operator::ADD)?),
-        BINARY_OP_SUBTRACT_INT => case(it.on_ints(operator::SUBTRACT)?),
-        BINARY_OP_MULTIPLY_INT => case(it.on_ints(operator::MULTIPLY)?),
+        BINARY_OP_ADD_INT => case(anywhere!(it.on_ints(operator::ADD))?),
+        BINARY_OP_SUBTRACT_INT => case(anywhere!(it.on_ints(operator::SUBTRACT))?),
+        BINARY_OP_MULTIPLY_INT => case(anywhere!(it.on_ints(operator::MULTIPLY))?),
+        BINARY_OP_ADD_UNICODE => case(apart!(it.concatenate())?),
         BINARY_OP_EXTEND => case(it.any_operator()?),
-        BINARY_OP => case(it.adaptively(#[inline(always)] |it| it.any_operator())?),
+        BINARY_OP => case(adaptive!(anywhere, it.any_operator())?),
         UNARY_NEGATIVE => case(it.negate()?),
 
         COMPARE_OP_FLOAT => case(it.compare_floats()?),
@@ -91,44 +121,87 @@ unsafe fn step(it: &mut Machine) -> Option<()> {
         JUMP_FORWARD => case(it.advance(1 + it.argument())?),
         JUMP_BACKWARD_NO_JIT => case(it.jump_backward()?),
         JUMP_BACKWARD_NO_INTERRUPT => case(it.jump_backward_at_once(1)?),
+        EXTENDED_ARG => case(apart!(it.extended(|it| far_jump(it)))?),
 
         BINARY_OP_SUBSCR_LIST_INT => case(it.load_from_sequence(Sequence::List)?),
         BINARY_OP_SUBSCR_TUPLE_INT => case(it.load_from_sequence(Sequence::Tuple)?),
         BINARY_OP_SUBSCR_STR_INT => case(it.load_character()?),
-        BINARY_OP_SUBSCR_DICT => case(it.load_from_dict()?),
+        BINARY_OP_SUBSCR_DICT => case(apart!(it.load_from_dict())?),
+        BINARY_OP_SUBSCR_LIST_SLICE => case(apart!(it.slice_by_object())?),
+        BINARY_OP_SUBSCR_GETITEM => case(apart!(it.call_item_getter())?),
+        BINARY_SLICE => case(apart!(it.slice_between())?),
         STORE_SUBSCR_LIST_INT => case(it.store_in_list()?),
-        STORE_SUBSCR_DICT => case(it.store_in_dict()?),
-        STORE_SUBSCR => case(it.adaptively(#[inline(always)] |it| it.store_any_item())?),
-        CONTAINS_OP_DICT => case(it.test_membership(true)?),
-        CONTAINS_OP_SET => case(it.test_membership(false)?),
-        LIST_APPEND => case(it.append_to_comprehension()?),
-        BUILD_TUPLE => case(it.build_tuple()?),
+        STORE_SUBSCR_DICT => case(apart!(it.store_in_dict())?),
+        STORE_SUBSCR => case(adaptive!(anywhere, it.store_any_item())?),
+        CONTAINS_OP_DICT | CONTAINS_OP_SET => case(apart!(it.test_membership())?),
+        CONTAINS_OP => case(adaptive!(apart, it.test_membership())?),
+        LIST_APPEND => case(anywhere!(it.append_to_comprehension())?),
+        MAP_ADD => case(apart!(it.add_to_dict_comprehension())?),
+        SET_ADD => case(apart!(it.add_to_set_comprehension())?),
+        BUILD_LIST => case(apart!(it.build_list())?),
+        BUILD_TUPLE => case(anywhere!(it.build_tuple())?),
         UNPACK_SEQUENCE_TWO_TUPLE => case(it.unpack(Sequence::Tuple, 2)?),
         UNPACK_SEQUENCE_TUPLE => case(it.unpack(Sequence::Tuple, it.argument())?),
         UNPACK_SEQUENCE_LIST => case(it.unpack(Sequence::List, it.argument())?),
 
+        GET_ITER => case(apart!(it.start_loop())?),
         FOR_ITER_RANGE => case(it.next_of_range()?),
         FOR_ITER_LIST => case(it.next_of_sequence(Sequence::List)?),
         FOR_ITER_TUPLE => case(it.next_of_sequence(Sequence::Tuple)?),
-        FOR_ITER => case(it.adaptively(#[inline(always)] |it| it.next_pair())?),
+        FOR_ITER => case(adaptive!(apart, it.next_of_any())?),
         FOR_ITER_GEN => case(it.next_of_generator()?),
+        END_FOR => case(it.end_loop()?),
         SEND_GEN => case(it.send()?),
+        END_SEND => case(it.end_sending()?),
         YIELD_VALUE => case(it.yield_value()?),
         CALL_PY_EXACT_ARGS => case(it.call_function(false)?),
         CALL_PY_GENERAL => case(it.call_function(true)?),
+        CALL_BOUND_METHOD_EXACT_ARGS => case(apart!(it.call_bound_method())?),
+        CALL_ALLOC_AND_ENTER_INIT => case(apart!(it.call_class())?),
         COPY_FREE_VARS => case(it.copy_free_variables()?),
         RESUME_CHECK => case(it.resume()?),
-        RETURN_VALUE => case(it.return_value()?),
+        RETURN_VALUE => case(it.return_value().or_else(#[inline(always)] || apart!(it.return_and_clear()))?),
         EXIT_INIT_CHECK => case(it.end_initialiser()?),
 
         CALL_LEN => case(it.call_len()?),
-        CALL_ISINSTANCE => case(it.call_isinstance()?),
-        CALL_LIST_APPEND => case(it.call_append()?),
-        CALL_BUILTIN_O => case(it.call_unary_function()?),
-        CALL_BUILTIN_CLASS => case(it.convert_number()?),
+        CALL_ISINSTANCE => case(anywhere!(it.call_isinstance())?),
+        CALL_LIST_APPEND => case(anywhere!(it.call_append())?),
+        CALL_BUILTIN_O => case(it.call_unary_function().or_else(#[inline(always)] || call_library(it))?),
+        CALL_BUILTIN_CLASS => case(it.convert_number().or_else(#[inline(always)] || apart!(it.start_range()))?),
         CALL_BUILTIN_FAST_WITH_KEYWORDS => case(it.call_min_or_max()?),
-        CALL_METHOD_DESCRIPTOR_FAST => case(it.call_method()?),
+        CALL_BUILTIN_FAST | CALL_NON_PY_GENERAL => case(call_library(it)?),
+        CALL_METHOD_DESCRIPTOR_FAST | CALL_METHOD_DESCRIPTOR_NOARGS | CALL_METHOD_DESCRIPTOR_O => case(call_library(it)?),
         _ => return None,
     }
     Some(())
+}
+
+/// The instructions whose argument is often too large for one byte.
+#[inline(always)]
+unsafe fn far_jump(it: &mut Machine) -> Option<()> {
+    match it.opcode() {
+        JUMP_BACKWARD_NO_JIT => case(it.jump_backward()),
+        POP_JUMP_IF_FALSE => case(it.jump_if_boolean(false)),
+        POP_JUMP_IF_TRUE => case(it.jump_if_boolean(true)),
+        FOR_ITER_RANGE => case(it.next_of_range()),
+        FOR_ITER_LIST => case(it.next_of_sequence(Sequence::List)),
+        _ => None,
+    }
+}
+
+// Several instructions share each of these, so that there is only one copy.
+
+#[inline(always)]
+unsafe fn load_any_attribute(it: &mut Machine) -> Option<()> {
+    adaptive!(apart, it.load_any_attribute())
+}
+
+#[inline(always)]
+unsafe fn store_any_attribute(it: &mut Machine) -> Option<()> {
+    adaptive!(apart, it.store_any_attribute())
+}
+
+#[inline(always)]
+unsafe fn call_library(it: &mut Machine) -> Option<()> {
+    apart!(it.call_library())
 }

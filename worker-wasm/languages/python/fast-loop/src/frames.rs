@@ -4,13 +4,18 @@ use core::ptr::null_mut;
 
 use crate::attributes::DESCRIPTOR;
 use crate::coverage::case;
-use crate::cpython::{Code, FUNCTION, Frame, Function, StackRef, interpreter};
+use crate::cpython::unexported::AFTER_INIT;
+use crate::cpython::{
+    _PyEval_FrameClearAndPop, BOUND_METHOD, BoundMethod, Code, FUNCTION, Frame, Function, Object,
+    StackRef, Type, interpreter,
+};
+use crate::instances::new_instance;
 use crate::machine::{Machine, variables_of};
 use crate::opcodes::units;
 use crate::references::{exactly, items_of, require};
 
-/// The code unit of a call's inline cache that has the function's version.
-const FUNCTION_VERSION: usize = 2;
+/// The code unit of a call's inline cache that has the version of the function or class.
+const CALLEE_VERSION: usize = 2;
 
 impl Machine {
     /// Suspends the current frame at its current instruction, and continues `callee` above it.
@@ -41,13 +46,31 @@ impl Machine {
         (*self.thread).current_frame = frame;
     }
 
-    /// Leaves unless a frame of `code` fits into the thread's memory for frames, and within its recursion limit.
+    /// Leaves unless frames of `codes` fit into the thread's memory for frames, and within its recursion limit.
     #[inline(always)]
-    unsafe fn check_room_for(&self, code: *mut Code) -> Option<()> {
+    unsafe fn check_room_for<const N: usize>(&self, codes: [*mut Code; N]) -> Option<()> {
         let thread = self.thread;
+        let words = codes.iter().map(|it| (**it).frame_words).sum();
         require((*interpreter()).frame_evaluator == 0)?;
-        require((*thread).frames_end.wrapping_add((*code).frame_words) < (*thread).frames_limit)?;
-        require((*thread).recursion_remaining > 1)
+        require((*thread).frames_end.wrapping_add(words) < (*thread).frames_limit)?;
+        require((*thread).recursion_remaining > N as i32)
+    }
+
+    /// Adds a frame of `code`, whose globals and variables the caller must set.
+    #[inline(always)]
+    unsafe fn push_bare_frame(&mut self, code: *mut Code, callable: StackRef) -> *mut Frame {
+        let frame = (*self.thread).frames_end.cast::<Frame>();
+        (*self.thread).frames_end = frame.cast::<StackRef>().add((*code).frame_words);
+        (*frame).code = StackRef::new(code.cast());
+        (*frame).function = callable;
+        (*frame).locals_mapping = null_mut();
+        (*frame).frame_object = null_mut();
+        (*frame).instruction = (&raw mut (*code).instructions).cast();
+        (*frame).stack_end = variables_of(frame).add((*code).variable_count);
+        (*frame).return_offset = 0;
+        (*frame).owner = Frame::OWNED_BY_THREAD;
+        (*frame).is_visited = 0;
+        frame
     }
 
     /// Adds a frame that has passed `check_room_for`, and moves `callable` and `count` references into it.
@@ -59,20 +82,11 @@ impl Machine {
         count: usize,
     ) -> *mut Frame {
         let function = callable.object().cast::<Function>();
-        let (code, frame) = ((*function).code, (*self.thread).frames_end.cast::<Frame>());
+        let code = (*function).code;
+        let frame = self.push_bare_frame(code, callable);
         let variables = variables_of(frame);
-        (*self.thread).frames_end = frame.cast::<StackRef>().add((*code).frame_words);
-        (*frame).code = StackRef::new(code.cast());
-        (*frame).function = callable;
         (*frame).globals = (*function).globals;
         (*frame).builtins = (*function).builtins;
-        (*frame).locals_mapping = null_mut();
-        (*frame).frame_object = null_mut();
-        (*frame).instruction = (&raw mut (*code).instructions).cast();
-        (*frame).stack_end = variables.add((*code).variable_count);
-        (*frame).return_offset = 0;
-        (*frame).owner = Frame::OWNED_BY_THREAD;
-        (*frame).is_visited = 0;
         // Volatile, because `memory.copy` and `memory.fill` are slow for a few words.
         for index in 0..count {
             variables.add(index).write_volatile(*arguments.add(index));
@@ -83,34 +97,93 @@ impl Machine {
         frame
     }
 
+    /// Returns the function for which the instruction was specialised.
+    #[inline(always)]
+    unsafe fn known_function(&self, callable: *mut Object) -> Option<*mut Function> {
+        let function = exactly::<Function>(callable, FUNCTION)?;
+        require((*function).version == self.cached::<u32>(CALLEE_VERSION))?;
+        Some(function)
+    }
+
     /// Calls a Python function with positional arguments. If it `takes_defaults`, the last ones may be missing.
     #[inline(always)]
     pub(crate) unsafe fn call_function(&mut self, takes_defaults: bool) -> Option<()> {
         // The callable is followed by `self` or null, and by the arguments.
         let operands = self.slot(self.argument() + 2);
-        let function = exactly::<Function>((*operands).object(), FUNCTION)?;
-        require((*function).version == self.cached::<u32>(FUNCTION_VERSION))?;
-        let (code, defaults) = ((*function).code, (*function).defaults);
+        let function = self.known_function((*operands).object())?;
         let has_self = usize::from(*operands.add(1) != StackRef::NULL);
         let count = self.argument() + has_self;
-        if takes_defaults {
-            require(has_only_positional_parameters(code) && !defaults.is_null())?;
-            require((*code).argument_count.checked_sub(count)? <= (*defaults).length)?;
-        } else {
-            require((*code).argument_count == count)?;
+        match takes_defaults {
+            true => check_positional(function, count)?,
+            false => require((*(*function).code).argument_count == count)?,
         }
-        self.check_room_for(code)?;
+        self.check_room_for([(*function).code])?;
 
         let frame = self.push_frame(*operands, operands.add(2 - has_self), count);
         if takes_defaults {
-            let end = items_of(defaults).add((*defaults).length);
-            for index in count..(*code).argument_count {
-                let default = *end.sub((*code).argument_count - index);
-                *variables_of(frame).add(index) = case(StackRef::new(default));
-            }
+            add_defaults(frame, function, count);
         }
         self.set_stack_end(operands);
         self.enter(frame, units::CALL);
+        Some(())
+    }
+
+    #[inline(always)]
+    pub(crate) unsafe fn call_bound_method(&mut self) -> Option<()> {
+        let (operands, count) = (self.slot(self.argument() + 2), self.argument() + 1);
+        let callable = *operands;
+        let method = exactly::<BoundMethod>(callable.object(), BOUND_METHOD)?;
+        let function = self.known_function((*method).function)?;
+        require(*operands.add(1) == StackRef::NULL && (*(*function).code).argument_count == count)?;
+        callable.check_shared()?;
+        self.check_room_for([(*function).code])?;
+
+        *operands.add(1) = StackRef::new((*method).receiver);
+        let frame = self.push_frame(StackRef::new(function.cast()), operands.add(1), count);
+        callable.release_shared();
+        self.set_stack_end(operands);
+        self.enter(frame, units::CALL);
+        Some(())
+    }
+
+    /// Creates an instance, and enters its `__init__` above a frame that will return the instance.
+    #[inline(always)]
+    pub(crate) unsafe fn call_class(&mut self) -> Option<()> {
+        let (operands, count) = (self.slot(self.argument() + 2), self.argument() + 1);
+        let callable = *operands;
+        let class = callable.object().cast::<Type>();
+        require((*(*callable.object()).class).flags & Type::IS_TYPE != 0)?;
+        require((*class).version == self.cached::<u32>(CALLEE_VERSION))?;
+        require(*operands.add(1) == StackRef::NULL)?;
+        let function = (*class).initialiser;
+        check_positional(function, count)?;
+        self.check_room_for([AFTER_INIT, (*function).code])?;
+        let instance = new_instance(class)?;
+        callable.release_shared();
+
+        let between = self.push_bare_frame(AFTER_INIT, StackRef::none());
+        *operands.add(1) = instance;
+        let frame = self.push_frame(StackRef::new(function.cast()), operands.add(1), count);
+        add_defaults(frame, function, count);
+        self.set_stack_end(operands);
+        self.enter(between, units::CALL);
+        self.push(instance.duplicate());
+        self.enter(frame, 0);
+        Some(())
+    }
+
+    /// Calls the `__getitem__` of a Python class.
+    #[inline(always)]
+    pub(crate) unsafe fn call_item_getter(&mut self) -> Option<()> {
+        let [container, _] = self.operands();
+        let class = (*container.object()).class;
+        require((*class).flags & Type::IS_ON_HEAP != 0)?;
+        let getter = (*class).item_getter;
+        require(!getter.is_null() && (*getter).version == (*class).item_getter_version)?;
+        self.check_room_for([(*getter).code])?;
+        let frame = self.push_frame(StackRef::new(getter.cast()), self.slot(2), 2);
+        self.discard(2);
+        self.enter(frame, units::BINARY_OP);
         Some(())
     }
 
@@ -120,7 +193,7 @@ impl Machine {
         let getter = self.cached::<*mut Function>(DESCRIPTOR);
         let code = (*getter).code;
         require(has_only_positional_parameters(code) && (*code).argument_count == 1)?;
-        self.check_room_for(code)?;
+        self.check_room_for([code])?;
         let frame = self.push_frame(StackRef::new(getter.cast()), self.slot(1), 1);
         self.discard(1);
         self.enter(frame, units::LOAD_ATTR);
@@ -154,10 +227,10 @@ impl Machine {
         self.advance(1)
     }
 
-    /// Returns from a function whose frame nothing else refers to.
+    /// Returns from a function whose frame nothing else refers to, and whose variables keep only numbers alive.
     ///
-    /// This is the one instruction that can leave after a change. It releases the variables in CPython's order, and
-    /// empties each. So if one needs CPython, that continues with the work that remains.
+    /// It can give up after a change. It releases the variables in CPython's order, and
+    /// empties each. So if one needs more, `return_and_clear` continues with the work that remains.
     #[inline(always)]
     pub(crate) unsafe fn return_value(&mut self) -> Option<()> {
         let (thread, frame) = (self.thread, self.frame);
@@ -172,8 +245,8 @@ impl Machine {
             variable = variable.sub(1);
             let value = *variable;
             if value.is_counted() {
-                value.check_release_deep([])?;
-                value.release_deep();
+                value.check_release([])?;
+                value.release();
                 *variable = StackRef::NULL;
             }
         }
@@ -185,6 +258,40 @@ impl Machine {
         (*thread).frames_end = frame.cast();
         self.go_back((*(*frame).previous).return_offset.into(), result);
         Some(())
+    }
+
+    /// Returns from any frame. CPython clears it, which can run finalisers.
+    #[inline(always)]
+    pub(crate) unsafe fn return_and_clear(&mut self) -> Option<()> {
+        let (thread, frame, result) = (self.thread, self.frame, self.top().owned());
+        let caller = (*frame).previous;
+        (*frame).instruction = self.next;
+        (*frame).stack_end = self.slot(1);
+        (*thread).recursion_remaining += 1;
+        (*thread).current_frame = caller;
+        _PyEval_FrameClearAndPop(thread, frame);
+        self.switch_to(caller, (*caller).return_offset.into());
+        self.push(result);
+        Some(())
+    }
+}
+
+/// Leaves unless `count` positional arguments and the defaults fill the parameters of `function`.
+#[inline(always)]
+unsafe fn check_positional(function: *mut Function, count: usize) -> Option<()> {
+    let (code, defaults) = ((*function).code, (*function).defaults);
+    require(has_only_positional_parameters(code))?;
+    let missing = (*code).argument_count.checked_sub(count)?;
+    require(missing == 0 || !defaults.is_null() && missing <= (*defaults).length)
+}
+
+/// Sets the parameters after the first `count`.
+#[inline(always)]
+unsafe fn add_defaults(frame: *mut Frame, function: *mut Function, count: usize) {
+    let (parameters, defaults) = ((*(*function).code).argument_count, (*function).defaults);
+    for index in count..parameters {
+        let default = *items_of(defaults).add((*defaults).length - (parameters - index));
+        *variables_of(frame).add(index) = case(StackRef::new(default));
     }
 }
 

@@ -45,6 +45,24 @@ impl Machine {
         self.resume_with(receiver.object().cast(), value.owned())
     }
 
+    /// Removes the generator that has returned to `yield from` or `await`.
+    #[inline(always)]
+    pub(crate) unsafe fn end_sending(&mut self) -> Option<()> {
+        let [receiver, result] = self.operands();
+        self.replace::<2>(result);
+        self.release_last(receiver);
+        self.advance(1)
+    }
+
+    /// Removes what a generator has returned to a loop. For tracers, this instruction does not count.
+    #[inline(always)]
+    pub(crate) unsafe fn end_loop(&mut self) -> Option<()> {
+        require(!self.top().is_counted())?;
+        self.discard(1);
+        self.next = self.next.add(1);
+        Some(())
+    }
+
     #[inline(always)]
     pub(crate) unsafe fn yield_value(&mut self) -> Option<()> {
         let frame = self.frame;

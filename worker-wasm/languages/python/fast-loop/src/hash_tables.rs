@@ -1,24 +1,22 @@
-//! Lookups in dictionaries and sets, for keys that are strings, small integers or tuples of those.
+//! Dictionaries and sets, for keys that are strings, small integers, tuples of those, or compared by identity.
 //!
-//! Each follows CPython's own sequence of probes, and leaves where CPython would compare with any other kind of key.
+//! Each lookup follows CPython's own sequence of probes, and leaves where CPython would compare with any other kind of
+//! key. An insertion leaves where the table would grow.
 
 use core::ptr::null_mut;
 
+use crate::comparisons::equal_strings;
 use crate::coverage::case;
 use crate::cpython::{
-    DICT, Dict, DictEntry, DictKeys, FROZEN_SET, Object, SET, STR, Set, StackRef, Str, StrEntry,
-    TUPLE, Tuple,
+    Dict, DictEntry, DictKeys, OBJECT, Object, PyObject_Hash, STR, Set, SetEntry, StackRef, Str,
+    StrEntry, TUPLE, Tuple,
 };
-use crate::machine::{Machine, store};
 use crate::numbers::compact_int;
-use crate::opcodes::units;
 use crate::references::{exactly, items_of, require};
 
 const PERTURB_SHIFT: u32 = 5;
 /// A set tries this many further slots before it jumps.
 const LINEAR_PROBES: usize = 9;
-/// CPython compares longer strings faster.
-const MAX_COMPARED_LENGTH: usize = 32;
 /// No object has this hash. It stands for one that is not known yet.
 const NO_HASH: i32 = -1;
 
@@ -31,8 +29,10 @@ const LENGTH_MASK: u32 = PRIME_5 ^ 3_527_539;
 #[inline(always)]
 unsafe fn plain_hash(key: *mut Object) -> Option<i32> {
     if let Some(string) = exactly::<Str>(key, STR) {
-        require((*string).hash != NO_HASH)?;
-        return case(Some((*string).hash));
+        return Some(match (*string).hash {
+            NO_HASH => case(PyObject_Hash(key)),
+            hash => case(hash),
+        });
     }
     match compact_int(key)? {
         NO_HASH => case(Some(-2)),
@@ -40,12 +40,19 @@ unsafe fn plain_hash(key: *mut Object) -> Option<i32> {
     }
 }
 
+/// Leaves for a key whose release could run Python code.
 #[inline(always)]
-unsafe fn hash(key: *mut Object) -> Option<i32> {
+unsafe fn hash(reference: StackRef) -> Option<i32> {
+    let key = reference.object();
+    if let Some(hash) = plain_hash(key) {
+        return Some(hash);
+    }
     let Some(tuple) = exactly::<Tuple>(key, TUPLE) else {
-        return plain_hash(key);
+        require((*(*key).class).hash == (*OBJECT).hash)?;
+        reference.check_shared()?;
+        return case(Some((key as u32).rotate_right(4).cast_signed()));
     };
-    if (*tuple).hash != NO_HASH {
+    if (*tuple).hash != NO_HASH && !reference.is_unique() {
         return case(Some((*tuple).hash));
     }
     let mut sum = PRIME_5;
@@ -57,23 +64,6 @@ unsafe fn hash(key: *mut Object) -> Option<i32> {
     let hash = sum.wrapping_add((*tuple).length as u32 ^ LENGTH_MASK) as i32;
     require(hash != NO_HASH)?;
     case(Some(hash))
-}
-
-#[inline(always)]
-pub(crate) unsafe fn equal_strings(left: *mut Str, right: *mut Str) -> Option<bool> {
-    if left == right {
-        return case(Some(true));
-    }
-    let length = (*left).length;
-    if length != (*right).length {
-        return case(Some(false));
-    }
-    require((*left).state & (*right).state & Str::COMPACT_ASCII == Str::COMPACT_ASCII)?;
-    require(length <= MAX_COMPARED_LENGTH)?;
-    let text = |string: *mut Str| (&raw const (*string).ascii).cast::<u8>();
-    case(Some(
-        (0..length).all(|at| *text(left).add(at) == *text(right).add(at)),
-    ))
 }
 
 #[inline(always)]
@@ -123,102 +113,164 @@ unsafe fn entry_index(keys: *mut DictKeys, slot: usize) -> i32 {
     }
 }
 
-/// Returns the entry of `key`, or null if `dict` has none.
 #[inline(always)]
-pub(crate) unsafe fn find_in_dict(dict: *mut Object, key: *mut Object) -> Option<*mut StrEntry> {
-    let dict = exactly::<Dict>(dict, DICT)?;
-    require((*dict).split_values.is_null())?;
-    let (keys, hash) = ((*dict).keys, hash(key)?);
-    let mask = (1 << (*keys).log2_size) - 1;
-    let mut perturb = hash as u32 as usize;
-    let mut slot = perturb & mask;
+unsafe fn set_entry_index(keys: *mut DictKeys, slot: usize, index: usize) {
+    let indices = &raw mut (*keys).indices;
+    match (*keys).log2_size {
+        ..8 => *indices.cast::<u8>().add(slot) = case(index as u8),
+        8..16 => *indices.cast::<u16>().add(slot) = case(index as u16),
+        16.. => *indices.cast::<usize>().add(slot) = case(index),
+    }
+}
+
+/// Returns the key and value of an entry.
+#[inline(always)]
+pub(crate) unsafe fn entry_at(keys: *mut DictKeys, index: usize) -> *mut StrEntry {
+    match (*keys).kind {
+        DictKeys::GENERAL => case(&raw mut (*entries_of::<DictEntry>(keys).add(index)).pair),
+        _ => case(entries_of::<StrEntry>(keys).add(index)),
+    }
+}
+
+/// Returns the hash in front of an entry whose keys are `GENERAL`.
+#[inline(always)]
+unsafe fn hash_in(entry: *mut StrEntry) -> *mut i32 {
+    let entry = entry.byte_sub(core::mem::offset_of!(DictEntry, pair));
+    &raw mut (*entry.cast::<DictEntry>()).hash
+}
+
+/// The slots that a table tries for a hash.
+struct Probes {
+    slot: usize,
+    perturb: usize,
+    mask: usize,
+}
+
+impl Probes {
+    #[inline(always)]
+    fn new(hash: i32, mask: usize) -> Self {
+        let perturb = hash as u32 as usize;
+        let slot = perturb & mask;
+        Self {
+            slot,
+            perturb,
+            mask,
+        }
+    }
+
+    #[inline(always)]
+    unsafe fn of_dict(keys: *mut DictKeys, hash: i32) -> Self {
+        Self::new(hash, (1 << (*keys).log2_size) - 1)
+    }
+
+    #[inline(always)]
+    fn jump(&mut self) {
+        self.perturb >>= PERTURB_SHIFT;
+        self.slot = self.slot.wrapping_mul(5).wrapping_add(self.perturb + 1) & self.mask;
+    }
+}
+
+#[inline(always)]
+unsafe fn find_by_hash(keys: *mut DictKeys, key: *mut Object, hash: i32) -> Option<*mut StrEntry> {
+    let mut probes = Probes::of_dict(keys, hash);
     loop {
-        let index = entry_index(keys, slot);
+        let index = entry_index(keys, probes.slot);
         if index == DictKeys::EMPTY {
             return case(Some(null_mut()));
         }
         if let Ok(index) = usize::try_from(index) {
-            let (entry, entry_hash) = if (*keys).kind == DictKeys::GENERAL {
-                let entry = case(entries_of::<DictEntry>(keys).add(index));
-                (&raw mut (*entry).pair, (*entry).hash)
-            } else {
-                let entry = case(entries_of::<StrEntry>(keys).add(index));
-                (entry, (*(*entry).key.cast::<Str>()).hash)
+            let entry = entry_at(keys, index);
+            let entry_hash = match (*keys).kind {
+                DictKeys::GENERAL => *hash_in(entry),
+                _ => (*(*entry).key.cast::<Str>()).hash,
             };
             if entry_hash == hash && equal_keys((*entry).key, key)? {
                 return Some(entry);
             }
         }
-        perturb >>= PERTURB_SHIFT;
-        slot = case(slot.wrapping_mul(5).wrapping_add(perturb + 1) & mask);
+        case(&mut probes).jump();
+    }
+}
+
+/// Returns the entry of `key`, or null if there is none.
+#[inline(always)]
+pub(crate) unsafe fn find_in_keys(keys: *mut DictKeys, key: StackRef) -> Option<*mut StrEntry> {
+    find_by_hash(keys, key.object(), hash(key)?)
+}
+
+#[inline(always)]
+pub(crate) unsafe fn find_in_dict(dict: *mut Dict, key: StackRef) -> Option<*mut StrEntry> {
+    require((*dict).split_values.is_null())?;
+    find_in_keys((*dict).keys, key)
+}
+
+/// Returns the entry of `key`. If that is new, it has a reference to `key`, and a null that the caller must replace.
+#[inline(always)]
+pub(crate) unsafe fn find_or_add_in_dict(dict: *mut Dict, key: StackRef) -> Option<*mut StrEntry> {
+    require((*dict).split_values.is_null() && (*dict).watchers as u8 == 0)?;
+    let (keys, hash, key) = ((*dict).keys, hash(key)?, key.object());
+    let entry = find_by_hash(keys, key, hash)?;
+    if !entry.is_null() {
+        return Some(entry);
+    }
+    let is_general = (*keys).kind == DictKeys::GENERAL;
+    require((*keys).free_entries > 0 && (is_general || (*key).class == STR))?;
+    let mut probes = Probes::of_dict(keys, hash);
+    while entry_index(keys, probes.slot) >= 0 {
+        case(&mut probes).jump();
+    }
+    set_entry_index(keys, probes.slot, (*keys).used_entries);
+    let entry = entry_at(keys, (*keys).used_entries);
+    if is_general {
+        *hash_in(entry) = case(hash);
+    }
+    (*entry).key = StackRef::new(key).object();
+    (*entry).value = null_mut();
+    (*keys).version = 0;
+    (*keys).used_entries += 1;
+    (*keys).free_entries -= 1;
+    (*dict).length += 1;
+    Some(entry)
+}
+
+/// Returns the entry of `key`, or the unused one at which the search has ended.
+#[inline(always)]
+unsafe fn find_in_set(set: *mut Set, key: *mut Object, hash: i32) -> Option<*mut SetEntry> {
+    let mut probes = Probes::new(hash, (*set).mask);
+    let mut slot = probes.slot;
+    loop {
+        let entry = (*set).table.add(slot);
+        if (*entry).key.is_null() || (*entry).hash == hash && equal_keys((*entry).key, key)? {
+            return Some(entry);
+        }
+        let last = probes.slot + LINEAR_PROBES;
+        if last <= probes.mask && slot < last {
+            slot = case(slot + 1);
+        } else {
+            probes.jump();
+            slot = case(probes.slot);
+        }
     }
 }
 
 #[inline(always)]
-unsafe fn is_in_set(set: *mut Object, key: *mut Object) -> Option<bool> {
-    let class = (*set).class;
-    require(class == SET || class == FROZEN_SET)?;
-    let (set, hash) = (set.cast::<Set>(), hash(key)?);
-    let mask = (*set).mask;
-    let mut perturb = hash as u32 as usize;
-    let mut start = perturb & mask;
-    let mut slot = start;
-    loop {
-        let entry = (*set).table.add(slot);
-        if (*entry).key.is_null() {
-            return case(Some(false));
-        }
-        if (*entry).hash == hash && equal_keys((*entry).key, key)? {
-            return case(Some(true));
-        }
-        if start + LINEAR_PROBES <= mask && slot < start + LINEAR_PROBES {
-            slot = case(slot + 1);
-        } else {
-            perturb >>= PERTURB_SHIFT;
-            start = start.wrapping_mul(5).wrapping_add(perturb + 1) & mask;
-            slot = case(start);
-        }
-    }
+pub(crate) unsafe fn is_in_set(set: *mut Set, key: StackRef) -> Option<bool> {
+    Some(!(*find_in_set(set, key.object(), hash(key)?)?).key.is_null())
 }
 
-impl Machine {
-    #[inline(always)]
-    pub(crate) unsafe fn load_from_dict(&mut self) -> Option<()> {
-        let [dict, key] = self.operands();
-        let entry = find_in_dict(dict.object(), key.object())?;
-        require(!entry.is_null())?;
-        dict.check_shared()?;
-        key.check_release_deep([dict])?;
-        self.replace::<2>(StackRef::new((*entry).value));
-        dict.release_shared();
-        key.release_deep();
-        self.advance(units::BINARY_OP)
+/// Gives `set` a reference to `key`, unless it has an equal one.
+#[inline(always)]
+pub(crate) unsafe fn add_to_set(set: *mut Set, key: StackRef) -> Option<()> {
+    let hash = hash(key)?;
+    let entry = find_in_set(set, key.object(), hash)?;
+    if (*entry).key.is_null() {
+        // CPython would use a deleted entry again.
+        require((*set).used_entries == (*set).length)?;
+        require(((*set).length + 1) * 5 < (*set).mask * 3)?;
+        (*entry).key = case(StackRef::new(key.object()).object());
+        (*entry).hash = hash;
+        (*set).used_entries += 1;
+        (*set).length += 1;
     }
-
-    /// Replaces the value of a key that the dictionary has.
-    #[inline(always)]
-    pub(crate) unsafe fn store_in_dict(&mut self) -> Option<()> {
-        let [value, dict, key] = self.operands();
-        let entry = find_in_dict(dict.object(), key.object())?;
-        require(!entry.is_null() && (*dict.object().cast::<Dict>()).watchers as u8 == 0)?;
-        key.check_release_deep([dict, StackRef::taken((*entry).value)])?;
-        store(&raw mut (*entry).value, value, dict, key)?;
-        key.release_deep();
-        self.discard(3);
-        self.advance(units::STORE_SUBSCR)
-    }
-
-    #[inline(always)]
-    pub(crate) unsafe fn test_membership(&mut self, is_dict: bool) -> Option<()> {
-        let [key, container] = self.operands();
-        let is_member = match is_dict {
-            true => !find_in_dict(container.object(), key.object())?.is_null(),
-            false => is_in_set(container.object(), key.object())?,
-        };
-        container.check_shared()?;
-        key.check_release_deep([container])?;
-        container.release_shared();
-        key.release_deep();
-        self.conclude(is_member != (self.argument() != 0), 2, units::CONTAINS_OP)
-    }
+    Some(())
 }

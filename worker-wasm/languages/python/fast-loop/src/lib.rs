@@ -1,13 +1,15 @@
-//! A fast loop for CPython's bytecode, and a cache in front of `malloc`. The page builder links both into Pyodide.
+//! A fast loop for CPython's bytecode, and shortcuts in front of some C functions. The page builder links them into
+//! Pyodide.
 //!
 //! CPython's interpreter is one huge function whose variables an engine keeps in memory, because nearly every
-//! instruction may call something. The loop here calls nothing, so its state stays in registers. It runs the usual
-//! cases of frequent instructions, and *leaves* in any other case, so that CPython runs that one instruction.
+//! instruction may call something. In the loop here no variable outlives a call, so its state stays in registers. It
+//! runs the usual cases of frequent instructions, and *leaves* in any other case, so that CPython runs that one
+//! instruction. Cases that are long, or that call a function, run *apart* from the loop.
 //!
 //! Every instruction is a method of `Machine` that returns `None` to leave. It must follow three rules:
 //!
 //! - It leaves before it has changed anything. So it has no error path, and checks come first.
-//! - It never runs Python code. So it frees only numbers and plain tuples, and leaves if anything else would be freed.
+//! - Python code runs only after its changes, in the finalisers of what it has released last.
 //! - It has the effect of CPython's own instruction, down to reference counts and the identity of results.
 //!
 //! # Safety
@@ -25,19 +27,30 @@ mod arithmetic;
 mod attributes;
 mod branches;
 mod builtins;
+mod collector;
+mod comparisons;
+mod containers;
 mod coverage;
 mod cpython;
+mod creation;
+mod deallocation;
 mod dispatch;
 mod frames;
+mod free_lists;
 mod generators;
 mod hash_tables;
+mod instances;
 mod iteration;
+mod library;
 mod machine;
 mod numbers;
 mod opcodes;
+mod powers;
 mod profile;
 mod references;
 mod sequences;
+mod slices;
+mod strings;
 mod variables;
 
 #[cfg(target_family = "wasm")]

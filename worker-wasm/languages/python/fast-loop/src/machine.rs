@@ -2,8 +2,10 @@
 //!
 //! Everything is inlined into one function, so that an engine can keep the fields in registers.
 
-use crate::cpython::{Code, CodeUnit, Frame, Object, StackRef, Thread};
-use crate::references::require;
+use core::ptr::null_mut;
+
+use crate::cpython::{_Py_Dealloc, Code, CodeUnit, Frame, Object, RUNTIME, StackRef, Thread};
+use crate::references::{is_number, items_of, require};
 
 /// The stack's slots around its end.
 ///
@@ -17,11 +19,47 @@ struct Window {
 /// The adaptive counter of an instruction has its value above these bits.
 const BACKOFF_BITS: u16 = 4;
 
+/// The bit of an instruction's address with which `run_apart` says that the loop must leave there.
+const LEAVES: usize = 1;
+
 pub(crate) struct Machine {
     pub(crate) thread: *mut Thread,
     pub(crate) frame: *mut Frame,
     pub(crate) next: *mut CodeUnit,
     window: *mut Window,
+    // Between two instructions the other fields are constants, and so need no register.
+    /// Whether the instruction runs apart from the loop.
+    pub(crate) may_call: bool,
+    /// The bits of the argument that `EXTENDED_ARG` has supplied.
+    extension: usize,
+    /// An object whose last reference the instruction has given up, or null.
+    pub(crate) dying: *mut Object,
+}
+
+#[inline(never)]
+unsafe fn run_apart(
+    run: impl FnOnce(&mut Machine) -> Option<()>,
+    thread: *mut Thread,
+    frame: *mut Frame,
+    next: *mut CodeUnit,
+    window: *mut Window,
+) -> *mut CodeUnit {
+    let mut machine = Machine {
+        window,
+        may_call: true,
+        ..Machine::new(thread, frame, next, null_mut())
+    };
+    let is_done = run(&mut machine).is_some();
+    (*machine.frame).stack_end = machine.stack_end();
+    if !machine.dying.is_null() {
+        (*machine.dying).count = 0;
+        _Py_Dealloc(machine.dying);
+    }
+    // A finaliser may have started the tracer.
+    match is_done && (*RUNTIME).reference_tracer == 0 {
+        true => machine.next,
+        false => machine.next.wrapping_byte_add(LEAVES),
+    }
 }
 
 impl Machine {
@@ -36,10 +74,81 @@ impl Machine {
             thread,
             frame,
             next,
-            window: core::ptr::null_mut(),
+            window: null_mut(),
+            may_call: false,
+            extension: 0,
+            dying: null_mut(),
         };
         machine.set_stack_end(stack_end);
         machine
+    }
+
+    /// Runs an instruction in a function of its own, where it may call others.
+    ///
+    /// The state is read again afterwards. An engine would keep all that outlives a call in memory, in the whole loop.
+    #[inline(always)]
+    pub(crate) unsafe fn apart(&mut self, run: impl FnOnce(&mut Self) -> Option<()>) -> Option<()> {
+        let next = run_apart(run, self.thread, self.frame, self.next, self.window);
+        self.frame = (*self.thread).current_frame;
+        self.set_stack_end((*self.frame).stack_end);
+        self.next = next.map_addr(|it| it & !LEAVES);
+        require(next.addr() & LEAVES == 0)
+    }
+
+    /// Gives up a reference to any object. If that was the last one, the object is freed after the instruction.
+    ///
+    /// Freeing can run Python code. So this must be the last reference that CPython's own instruction releases, unless
+    /// only strings, numbers and tuples of those are freed with it. An instruction has at most one such object.
+    #[inline(always)]
+    pub(crate) unsafe fn release_last(&mut self, value: StackRef) {
+        match value.is_unique() && !is_number(value.object()) {
+            true => self.dying = value.object(),
+            false => value.release(),
+        }
+    }
+
+    /// Leaves unless `release_both` can take the two operands, because at most one of them is freed.
+    #[inline(always)]
+    pub(crate) unsafe fn check_release_of_both(&self) -> Option<()> {
+        let [left, right] = self.operands();
+        left.check_shared().or(right.check_shared())
+    }
+
+    /// Gives up the two operands, whose freeing must not run Python code.
+    #[inline(always)]
+    pub(crate) unsafe fn release_both(&mut self) {
+        for operand in self.operands::<2>() {
+            self.release_last(operand);
+        }
+    }
+
+    /// Frees the object from `release_last`, if there is one.
+    #[inline(always)]
+    pub(crate) unsafe fn free_dying(&mut self) -> Option<()> {
+        let dying = core::mem::replace(&mut self.dying, null_mut());
+        if dying.is_null() {
+            return Some(());
+        }
+        self.apart(move |it| {
+            it.dying = dying;
+            Some(())
+        })
+    }
+
+    /// Runs the instruction that follows `EXTENDED_ARG`. It leaves at the prefix, which CPython needs too.
+    #[inline(always)]
+    pub(crate) unsafe fn extended(
+        &mut self,
+        run: impl FnOnce(&mut Self) -> Option<()>,
+    ) -> Option<()> {
+        let prefix = self.next;
+        (self.extension, self.next) = (self.argument() << u8::BITS, prefix.add(1));
+        let outcome = run(self);
+        self.extension = 0;
+        if outcome.is_none() {
+            self.next = prefix;
+        }
+        outcome
     }
 
     #[inline(always)]
@@ -49,7 +158,7 @@ impl Machine {
 
     #[inline(always)]
     pub(crate) unsafe fn argument(&self) -> usize {
-        (*self.next).argument.into()
+        self.extension | usize::from((*self.next).argument)
     }
 
     /// Reads the inline cache, from so many code units after the instruction's start.
@@ -86,6 +195,12 @@ impl Machine {
         (*self.frame).code.object().cast()
     }
 
+    /// Returns one of the names that the current code uses.
+    #[inline(always)]
+    pub(crate) unsafe fn name(&self, index: usize) -> *mut Object {
+        *items_of((*self.code()).names).add(index)
+    }
+
     #[inline(always)]
     pub(crate) unsafe fn variable(&self, index: usize) -> *mut StackRef {
         variables_of(self.frame).add(index)
@@ -98,7 +213,9 @@ impl Machine {
 
     #[inline(always)]
     pub(crate) unsafe fn set_stack_end(&mut self, end: *mut StackRef) {
-        self.window = end.byte_sub(core::mem::offset_of!(Window, free)).cast();
+        self.window = end
+            .wrapping_byte_sub(core::mem::offset_of!(Window, free))
+            .cast();
     }
 
     /// Returns the stack's last `N` references, the topmost last.
@@ -147,30 +264,25 @@ impl Machine {
             self.push(StackRef::NULL);
         }
     }
+
+    /// Moves `value` into a container's `slot`, which may be empty. Releases `container`, and then the old value.
+    #[inline(always)]
+    pub(crate) unsafe fn store(
+        &mut self,
+        slot: *mut *mut Object,
+        value: StackRef,
+        container: StackRef,
+    ) -> Option<()> {
+        let old = StackRef::in_slot(slot);
+        container.check_shared()?;
+        *slot = value.into_object();
+        container.release_shared();
+        self.release_last(old);
+        Some(())
+    }
 }
 
 #[inline(always)]
 pub(crate) unsafe fn variables_of(frame: *mut Frame) -> *mut StackRef {
     (&raw mut (*frame).variables).cast()
-}
-
-/// Moves `value` into a container's `slot`, which may be empty, and releases the old value and `container`.
-/// `other` is a reference that the caller releases afterwards, or null.
-#[inline(always)]
-pub(crate) unsafe fn store(
-    slot: *mut *mut Object,
-    value: StackRef,
-    container: StackRef,
-    other: StackRef,
-) -> Option<()> {
-    let old = match (*slot).is_null() {
-        true => StackRef::NULL,
-        false => StackRef::taken(*slot),
-    };
-    container.check_shared()?;
-    old.check_release([container, other])?;
-    *slot = value.into_object();
-    container.release_shared();
-    old.release();
-    Some(())
 }

@@ -1,7 +1,10 @@
-//! Reads and creates floats, and integers of up to two digits.
+//! Reads and creates floats, and integers of up to 63 bits.
 
+use crate::coverage::case;
 use crate::cpython::{FLOAT, Float, FreeList, INT, Int, Object, RUNTIME, StackRef};
-use crate::references::{exactly, free_floats, free_ints, require};
+use crate::creation::allocate;
+use crate::free_lists::{free_floats, free_ints};
+use crate::references::{exactly, require};
 
 pub(crate) const DIGIT_BITS: u32 = 30;
 const DIGIT_LIMIT: i32 = 1 << DIGIT_BITS;
@@ -35,16 +38,20 @@ pub(crate) unsafe fn index(object: *mut Object) -> Option<usize> {
     Some((*int).digits[0] as usize)
 }
 
-/// Reads an integer of at most two digits.
+/// Reads an integer whose magnitude has at most 63 bits.
 #[inline(always)]
 pub(crate) unsafe fn int(object: *mut Object) -> Option<i64> {
     if let Some(value) = compact_int(object) {
         return Some(value.into());
     }
     let int = exactly::<Int>(object, INT)?;
-    require((*int).tag < 3 * ONE_DIGIT)?;
-    let [low, high] = (*int).digits.map(i64::from);
-    Some((high << DIGIT_BITS | low) * (1 - i64::from((*int).tag & SIGN)))
+    let digit = |index: usize| i64::from((*int).digits[index]);
+    let mut magnitude = digit(1) << DIGIT_BITS | digit(0);
+    if (*int).tag >= 3 * ONE_DIGIT {
+        require((*int).tag < 4 * ONE_DIGIT && digit(2) <= i64::MAX / INT_LIMIT)?;
+        magnitude |= case(digit(2) * INT_LIMIT);
+    }
+    Some(magnitude * (1 - i64::from((*int).tag & SIGN)))
 }
 
 /// Reads a float, or an integer that is exactly one.
@@ -95,5 +102,20 @@ pub(crate) unsafe fn new_int(value: i64) -> Option<StackRef> {
     (*int).tag = (2 * ONE_DIGIT) | (value >> 63) as u32 & NEGATIVE;
     (*int).digits[0] = magnitude as u32 % DIGIT_LIMIT as u32;
     (*int).digits[1] = (magnitude >> DIGIT_BITS) as u32;
+    Some(StackRef(int as usize))
+}
+
+/// Creates any integer. One of three digits needs a call.
+#[inline(always)]
+pub(crate) unsafe fn new_wide_int(value: i64, may_call: bool) -> Option<StackRef> {
+    let magnitude = value.unsigned_abs();
+    if magnitude < INT_LIMIT as u64 {
+        return new_int(value);
+    }
+    require(may_call)?;
+    let int = case(allocate::<(), Int>(INT, size_of::<Int>())?);
+    (*int).tag = (3 * ONE_DIGIT) | (value >> 63) as u32 & NEGATIVE;
+    (*int).digits =
+        [0, 1, 2].map(|it| (magnitude >> (it * DIGIT_BITS)) as u32 % DIGIT_LIMIT as u32);
     Some(StackRef(int as usize))
 }

@@ -1,13 +1,12 @@
-//! Reference counting, and the free lists through which the loop creates and frees objects.
+//! Reference counting.
 //!
 //! Giving up a reference has two steps, so that an instruction can still leave after the first: `check_release`, and
-//! then `release`.
+//! then `release`. `Machine::release_last` needs no check.
 
-use crate::coverage::case;
 use crate::cpython::{
-    FALSE, FLOAT, FreeList, IMMORTAL, INT, Int, NONE, Object, Prefix, PyObject_Free, StackRef,
-    TRUE, TUPLE, Tuple, Type, interpreter,
+    FALSE, FLOAT, FreeList, IMMORTAL, INT, Int, NONE, Object, Prefix, StackRef, TRUE, Tuple, Type,
 };
+use crate::free_lists::{free_floats, free_ints};
 
 const UNCOUNTED: usize = 1;
 /// Both bits are set in a `StackRef` that is a number instead of an address, as in an exception handler.
@@ -71,6 +70,15 @@ impl StackRef {
     #[inline(always)]
     pub(crate) unsafe fn taken(object: *mut Object) -> Self {
         Self(object as usize | usize::from((*object).count >= IMMORTAL))
+    }
+
+    /// Like `taken`, for a container's slot that may be empty.
+    #[inline(always)]
+    pub(crate) unsafe fn in_slot(slot: *mut *mut Object) -> Self {
+        match (*slot).is_null() {
+            true => Self::NULL,
+            false => Self::taken(*slot),
+        }
     }
 
     #[inline(always)]
@@ -170,115 +178,11 @@ impl StackRef {
             false => self.release_shared(),
         }
     }
-
-    /// Like `check_release`, but also accepts a tuple that the collector ignores and whose items can be released.
-    #[inline(always)]
-    pub(crate) unsafe fn check_release_deep<const N: usize>(self, others: [Self; N]) -> Option<()> {
-        if self.check_release(others).is_some() {
-            return Some(());
-        }
-        let tuple = self.reusable_tuple()?;
-        let length = (*tuple).length;
-        for index in 0..length {
-            let item = *items_of(tuple).add(index);
-            require((*item).count > (length + N) as i32 || is_number(item))?;
-        }
-        Some(())
-    }
-
-    /// Gives up a reference that has passed `check_release_deep`.
-    #[inline(always)]
-    pub(crate) unsafe fn release_deep(self) {
-        if !self.is_unique() || (*self.counted()).class != TUPLE {
-            return self.release();
-        }
-        let tuple = case(self.counted().cast::<Tuple>());
-        for index in (0..(*tuple).length).rev() {
-            Self::taken(*items_of(tuple).add(index)).release();
-        }
-        recycle_tuple(tuple);
-    }
-
-    /// Returns the tuple to which this is the only reference, if `recycle_tuple` can take it.
-    #[inline(always)]
-    pub(crate) unsafe fn reusable_tuple(self) -> Option<*mut Tuple> {
-        require(self.is_unique())?;
-        let tuple = exactly::<Tuple>(self.counted(), TUPLE)?;
-        require((*prefix_of(self.counted())).next_tracked == 0)?;
-        require((*free_tuples((*tuple).length)?).length < FreeList::MAX_TUPLES)?;
-        Some(tuple)
-    }
 }
 
-/// Returns whether `object` is a float, or an integer of at most two digits.
+/// Returns whether `object` is a float, or an integer of at most three digits.
 #[inline(always)]
-unsafe fn is_number(object: *mut Object) -> bool {
+pub(crate) unsafe fn is_number(object: *mut Object) -> bool {
     let class = (*object).class;
-    class == FLOAT || class == INT && (*object.cast::<Int>()).tag < 3 << 3
-}
-
-#[inline(always)]
-pub(crate) unsafe fn free_floats() -> *mut FreeList {
-    &raw mut (*interpreter()).free_floats
-}
-
-#[inline(always)]
-pub(crate) unsafe fn free_ints() -> *mut FreeList {
-    &raw mut (*interpreter()).free_ints
-}
-
-#[inline(always)]
-pub(crate) unsafe fn free_tuples(length: usize) -> Option<*mut FreeList> {
-    let lists = &raw mut (*interpreter()).free_tuples;
-    require((1..=(*lists).len()).contains(&length))?;
-    Some(lists.cast::<FreeList>().add(length - 1))
-}
-
-/// Frees a tuple from `reusable_tuple`, but not its items.
-#[inline(always)]
-pub(crate) unsafe fn recycle_tuple(tuple: *mut Tuple) {
-    FreeList::push(
-        free_tuples((*tuple).length).unwrap_unchecked(),
-        tuple.cast(),
-    );
-}
-
-impl FreeList {
-    #[inline(always)]
-    unsafe fn push(list: *mut Self, object: *mut Object) {
-        *object.cast() = (*list).first;
-        (*list).first = object;
-        (*list).length += 1;
-    }
-
-    /// Takes an object, which still has its type, and gives it one reference. Leaves if there is none.
-    #[inline(always)]
-    pub(crate) unsafe fn pop(list: *mut Self) -> Option<*mut Object> {
-        let object = (*list).first;
-        require(!object.is_null())?;
-        (*list).first = *object.cast();
-        (*list).length -= 1;
-        (*object).count = 1;
-        Some(object)
-    }
-}
-
-/// Shortens the free lists of numbers to CPython's limit, once they are far beyond it. The loop does not check that
-/// for each number that it frees, but it ends at least at each pause.
-#[inline(always)]
-pub(crate) unsafe fn bound_free_lists() {
-    if (*free_floats()).length + (*free_ints()).length > 10 * FreeList::MAX_NUMBERS {
-        trim(free_floats());
-        trim(free_ints());
-    }
-}
-
-#[cold]
-#[inline(never)]
-unsafe fn trim(list: *mut FreeList) {
-    while (*list).length > FreeList::MAX_NUMBERS
-        && let Some(number) = FreeList::pop(list)
-    {
-        PyObject_Free(case(number));
-    }
+    class == FLOAT || class == INT && (*object.cast::<Int>()).tag < 4 << 3
 }

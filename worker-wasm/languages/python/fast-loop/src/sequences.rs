@@ -1,14 +1,19 @@
 //! Instructions that index, build, extend and unpack sequences.
 
+use crate::collector::{check_can_track, track, untrack};
 use crate::coverage::case;
+use crate::cpython::unexported::{LOAD_FROM_ARRAY, STORE_IN_ARRAY};
 use crate::cpython::{
-    BYTE_ARRAY, BYTES, ByteArray, Bytes, FreeList, LIST, List, Object, RUNTIME, STR, Sized,
-    StackRef, Str, TUPLE, Tuple, Type,
+    Array, BYTE_ARRAY, BYTES, ByteArray, Bytes, FreeList, LIST, List, MappingSlots, Object,
+    PyMem_Realloc, SLICE, Sized, StackRef, TUPLE, Tuple, Type,
 };
-use crate::machine::{Machine, store};
-use crate::numbers::{compact_int, index, small_int};
+use crate::creation::{allocate_tuple, new_list};
+use crate::free_lists::{free_ints, free_tuples};
+use crate::machine::Machine;
+use crate::numbers::{compact_int, index, new_float, new_int, real, small_int};
 use crate::opcodes::units;
-use crate::references::{exactly, free_ints, free_tuples, items_of, recycle_tuple, require};
+use crate::references::{exactly, items_of, require};
+use crate::strings::{ascii, character};
 
 /// A type whose items are an array of objects.
 #[derive(Clone, Copy)]
@@ -66,32 +71,48 @@ unsafe fn byte_object(byte: u8) -> *mut Object {
     small_int(byte.into()).object()
 }
 
-/// Returns the text of a string that has only ASCII characters.
+/// Returns an `array.array` whose class `inherits` the operation.
 #[inline(always)]
-pub(crate) unsafe fn ascii(object: *mut Object) -> Option<*const u8> {
-    let string = exactly::<Str>(object, STR)?;
-    require((*string).state & Str::COMPACT_ASCII == Str::COMPACT_ASCII)?;
-    Some((&raw const (*string).ascii).cast())
-}
-
-/// Moves `item` to the end of a list that has spare capacity.
-#[inline(always)]
-pub(crate) unsafe fn append(list: *mut List, item: StackRef) -> Option<()> {
-    require((*list).length.cast_signed() < (*list).capacity)?;
-    *(*list).items.add((*list).length) = item.into_object();
-    (*list).length += 1;
-    Some(())
+unsafe fn as_array(
+    object: *mut Object,
+    inherits: impl FnOnce(&MappingSlots) -> bool,
+) -> Option<*mut Array> {
+    require((*(*object).class).mapping.as_ref().is_some_and(inherits))?;
+    Some(object.cast())
 }
 
 impl Machine {
+    /// Moves `item` to the end of a list.
+    #[inline(always)]
+    pub(crate) unsafe fn append(&self, list: *mut List, item: StackRef) -> Option<()> {
+        let length = (*list).length + 1;
+        if length.cast_signed() > (*list).capacity {
+            require(self.may_call && (*list).capacity >= 0)?;
+            let capacity = (length + length / 8 + 6) & !3;
+            let items = PyMem_Realloc(
+                (*list).items,
+                capacity.checked_mul(size_of::<*mut Object>())?,
+            );
+            require(!items.is_null())?;
+            ((*list).items, (*list).capacity) = case((items, capacity.cast_signed()));
+        }
+        *(*list).items.add(length - 1) = item.into_object();
+        (*list).length = length;
+        Some(())
+    }
+
     /// Replaces a sequence and an integer with a new reference to `item`.
     #[inline(always)]
-    unsafe fn load_item(&mut self, item: *mut Object) -> Option<()> {
+    pub(crate) unsafe fn load_item(&mut self, item: *mut Object) -> Option<()> {
+        self.replace_with_item(StackRef::new(item))
+    }
+
+    #[inline(always)]
+    unsafe fn replace_with_item(&mut self, item: StackRef) -> Option<()> {
         let [sequence, at] = self.operands();
-        sequence.check_shared()?;
-        sequence.release_shared();
-        self.replace::<2>(StackRef::new(item));
         at.release_into(free_ints());
+        self.release_last(sequence);
+        self.replace::<2>(item);
         self.advance(units::BINARY_OP)
     }
 
@@ -101,20 +122,14 @@ impl Machine {
         self.load_item(*kind.slot(sequence, at)?)
     }
 
-    #[inline(always)]
-    pub(crate) unsafe fn load_character(&mut self) -> Option<()> {
-        let [string, at] = self.operands();
-        let (text, at) = (ascii(string.object())?, index(at.object())?);
-        require(at < length(string.object()))?;
-        let characters = (&raw mut (*RUNTIME).characters).cast::<[u32; 6]>();
-        self.load_item(characters.add((*text.add(at)).into()).cast())
-    }
-
-    /// Loads an item for which there is no instruction of its own: a byte, or one that is counted from the end.
+    /// Loads an item for which there is no instruction of its own, such as a byte, or one that is counted from the end.
     #[inline(always)]
     pub(crate) unsafe fn any_subscript(&mut self) -> Option<()> {
         let [sequence, at] = self.operands();
         let sequence = sequence.object();
+        if self.may_call && (*at.object()).class == SLICE {
+            return case(self.slice_by_object());
+        }
         let item = if let Some(items) = Sequence::List.checked_items(sequence) {
             case(*items.add(position(sequence, at)?))
         } else if let Some(items) = Sequence::Tuple.checked_items(sequence) {
@@ -122,9 +137,20 @@ impl Machine {
         } else if let Some(bytes) = exactly::<Bytes>(sequence, BYTES) {
             let content = (&raw const (*bytes).content).cast::<u8>();
             case(byte_object(*content.add(position(sequence, at)?)))
+        } else if let Some(array) = exactly::<ByteArray>(sequence, BYTE_ARRAY) {
+            case(byte_object(*(*array).content.add(position(sequence, at)?)))
+        } else if let Some(text) = ascii(sequence) {
+            case(character(*text.get(position(sequence, at)?)?))
+        } else if let Some(array) = as_array(sequence, |it| it.load == LOAD_FROM_ARRAY) {
+            let (items, at) = ((*array).items, position(sequence, at)?);
+            return self.replace_with_item(match *(*array).type_code {
+                b'd' => case(new_float(*items.cast::<f64>().add(at))?),
+                b'i' | b'l' => case(new_int((*items.cast::<i32>().add(at)).into())?),
+                _ => return None,
+            });
         } else {
-            let content = (*exactly::<ByteArray>(sequence, BYTE_ARRAY)?).content;
-            case(byte_object(*content.add(position(sequence, at)?)))
+            require(self.may_call)?;
+            return case(self.load_from_dict());
         };
         self.load_item(item)
     }
@@ -132,8 +158,7 @@ impl Machine {
     #[inline(always)]
     unsafe fn store_item(&mut self, slot: *mut *mut Object) -> Option<()> {
         let [value, list, at] = self.operands();
-        // The index is a number, so it does not matter whether the old item is the same object.
-        store(slot, value, list, StackRef::NULL)?;
+        self.store(slot, value, list)?;
         at.release_into(free_ints());
         self.discard(3);
         self.advance(units::STORE_SUBSCR)
@@ -145,19 +170,33 @@ impl Machine {
         self.store_item(Sequence::List.slot(list, at)?)
     }
 
-    /// Stores an item for which there is no instruction of its own: a byte, or one that is counted from the end.
+    /// Stores an item for which there is no instruction of its own, such as a byte, or one that is counted from the end.
     #[inline(always)]
     pub(crate) unsafe fn store_any_item(&mut self) -> Option<()> {
-        let [value, sequence, at] = self.operands();
-        if let Some(items) = Sequence::List.checked_items(sequence.object()) {
-            return case(self.store_item(items.add(position(sequence.object(), at)?)));
+        let [value, container, at] = self.operands();
+        let sequence = container.object();
+        container.check_shared()?;
+        if let Some(items) = Sequence::List.checked_items(sequence) {
+            let slot = items.add(position(sequence, at)?);
+            // CPython releases its operands only after the old item.
+            StackRef::in_slot(slot).check_release([container])?;
+            return case(self.store_item(slot));
+        } else if let Some(array) = exactly::<ByteArray>(sequence, BYTE_ARRAY) {
+            let byte = u8::try_from(index(value.object())?).ok()?;
+            *(*array).content.add(position(sequence, at)?) = case(byte);
+        } else if let Some(array) = as_array(sequence, |it| it.store == STORE_IN_ARRAY) {
+            let (items, at) = ((*array).items, position(sequence, at)?);
+            match *(*array).type_code {
+                b'd' => *items.cast::<f64>().add(at) = case(real(value.object())?),
+                b'i' | b'l' => *items.cast::<i32>().add(at) = case(compact_int(value.object())?),
+                _ => return None,
+            }
+        } else {
+            require(self.may_call)?;
+            return case(self.store_in_dict());
         }
-        let array = exactly::<ByteArray>(sequence.object(), BYTE_ARRAY)?;
-        let byte = u8::try_from(index(value.object())?).ok()?;
-        sequence.check_shared()?;
-        *(*array).content.add(position(sequence.object(), at)?) = case(byte);
-        sequence.release_shared();
-        value.release_into(free_ints());
+        container.release_shared();
+        value.release();
         at.release_into(free_ints());
         self.discard(3);
         self.advance(units::STORE_SUBSCR)
@@ -166,29 +205,50 @@ impl Machine {
     /// Appends to the list of a comprehension.
     #[inline(always)]
     pub(crate) unsafe fn append_to_comprehension(&mut self) -> Option<()> {
-        append(
-            (*self.slot(1 + self.argument())).object().cast(),
-            self.top(),
-        )?;
+        let list = (*self.slot(1 + self.argument())).object();
+        self.append(list.cast(), self.top())?;
         self.discard(1);
         self.advance(1)
     }
 
-    /// Builds a tuple that cannot be part of a cycle, and that CPython's collector therefore ignores.
+    /// Replaces the instruction's operands with `sequence`, and moves them into its `items`.
+    #[inline(always)]
+    unsafe fn fill(&mut self, sequence: *mut Object, items: *mut *mut Object) -> Option<()> {
+        let length = self.argument();
+        let values = self.slot(length);
+        for index in 0..length {
+            *items.add(index) = (*values.add(index)).into_object();
+        }
+        self.discard(length);
+        self.load(StackRef(sequence as usize))
+    }
+
+    #[inline(always)]
+    pub(crate) unsafe fn build_list(&mut self) -> Option<()> {
+        let list = new_list(self.argument())?;
+        self.fill(list.cast(), (*list).items)
+    }
+
     #[inline(always)]
     pub(crate) unsafe fn build_tuple(&mut self) -> Option<()> {
         let length = self.argument();
         let (list, values) = (free_tuples(length)?, self.slot(length));
-        for index in 0..length {
-            require((*(*(*values.add(index)).object()).class).flags & Type::HAS_GC == 0)?;
+        // The collector ignores a tuple that cannot be part of a cycle.
+        let flags_at = |index| (*(*(*values.add(index)).object()).class).flags;
+        let is_tracked = (0..length).any(|index| flags_at(index) & Type::HAS_GC != 0);
+        if is_tracked {
+            check_can_track(1)?;
         }
-        let tuple = FreeList::pop(list)?.cast::<Tuple>();
+        let tuple = match FreeList::pop(list) {
+            Some(tuple) => tuple.cast::<Tuple>(),
+            None if self.may_call => case(allocate_tuple(length)?),
+            None => return None,
+        };
         (*tuple).hash = -1;
-        for index in 0..length {
-            *items_of(tuple).add(index) = (*values.add(index)).into_object();
+        if is_tracked {
+            track(case(tuple.cast()));
         }
-        self.discard(length);
-        self.load(StackRef(tuple as usize))
+        self.fill(tuple.cast(), items_of(tuple))
     }
 
     #[inline(always)]
@@ -196,19 +256,22 @@ impl Machine {
         let sequence = self.top();
         let items = kind.checked_items(sequence.object())?;
         require(length(sequence.object()) == count)?;
-        if sequence.is_unique() {
-            let tuple = case(sequence.reusable_tuple()?);
-            self.discard(1);
+        self.discard(1);
+        if let Sequence::Tuple = kind
+            && sequence.is_unique()
+            && let Some(list) = free_tuples(count)
+            && (*list).length < FreeList::MAX_TUPLES
+        {
             for index in (0..count).rev() {
                 self.push(StackRef::taken(*items.add(index)));
             }
-            recycle_tuple(tuple);
+            untrack(sequence.object());
+            FreeList::push(list, case(sequence.object()));
         } else {
-            case(sequence).release_shared();
-            self.discard(1);
             for index in (0..count).rev() {
                 self.push(StackRef::new(*items.add(index)));
             }
+            self.release_last(case(sequence));
         }
         self.advance(units::UNPACK_SEQUENCE)
     }

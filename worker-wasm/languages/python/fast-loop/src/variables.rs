@@ -2,8 +2,8 @@
 
 use crate::coverage::case;
 use crate::cpython::{Cell, DICT, Dict, DictKeys, Object, StackRef, StrEntry};
-use crate::hash_tables::entries_of;
-use crate::machine::{Machine, store};
+use crate::hash_tables::{entries_of, find_in_dict};
+use crate::machine::Machine;
 use crate::numbers::small_int;
 use crate::opcodes::units;
 use crate::references::{exactly, items_of, require};
@@ -17,9 +17,7 @@ impl Machine {
 
     #[inline(always)]
     pub(crate) unsafe fn pop_top(&mut self) -> Option<()> {
-        let value = self.top();
-        value.check_release([])?;
-        value.release();
+        self.release_last(self.top());
         self.discard(1);
         self.advance(1)
     }
@@ -104,11 +102,7 @@ impl Machine {
 
     #[inline(always)]
     pub(crate) unsafe fn store_fast(&mut self) -> Option<()> {
-        let variable = self.named_variable();
-        let old = *variable;
-        old.check_release_deep([])?;
-        old.release_deep();
-        *variable = self.top();
+        self.release_last(self.named_variable().replace(self.top()));
         self.discard(1);
         self.advance(1)
     }
@@ -116,11 +110,9 @@ impl Machine {
     #[inline(always)]
     pub(crate) unsafe fn store_and_load_fast(&mut self) -> Option<()> {
         let [stored, loaded] = self.named_variables();
-        let old = *stored;
-        old.check_release([])?;
-        old.release();
-        *stored = self.top();
+        let old = stored.replace(self.top());
         self.replace::<1>((*loaded).duplicate());
+        self.release_last(old);
         self.advance(1)
     }
 
@@ -129,10 +121,9 @@ impl Machine {
         let [first, second] = self.named_variables();
         let (old_first, old_second) = (*first, *second);
         require(first != second)?;
-        old_first.check_release([old_second])?;
-        old_second.check_release([old_first])?;
+        old_first.check_release([])?;
         old_first.release();
-        old_second.release();
+        self.release_last(old_second);
         [*second, *first] = self.operands();
         self.discard(2);
         self.advance(1)
@@ -152,12 +143,7 @@ impl Machine {
 
     #[inline(always)]
     pub(crate) unsafe fn store_in_cell(&mut self) -> Option<()> {
-        store(
-            self.cell_content(),
-            self.top(),
-            StackRef::NULL,
-            StackRef::NULL,
-        )?;
+        self.store(self.cell_content(), self.top(), StackRef::NULL)?;
         self.discard(1);
         self.advance(1)
     }
@@ -187,5 +173,41 @@ impl Machine {
         self.push(StackRef::new(self.cached_entry(keys)?));
         self.push_null_for_call();
         self.advance(units::LOAD_GLOBAL)
+    }
+
+    /// Returns the variables of code that is not in a function, if they are in an ordinary dictionary.
+    #[inline(always)]
+    unsafe fn namespace(&self) -> Option<*mut Dict> {
+        let mapping = (*self.frame).locals_mapping;
+        require(!mapping.is_null())?;
+        exactly(mapping, DICT)
+    }
+
+    #[inline(always)]
+    pub(crate) unsafe fn load_name(&mut self) -> Option<()> {
+        let (frame, name) = (self.frame, self.name(self.argument()));
+        for dict in [
+            self.namespace()?,
+            (*frame).globals.cast_mut(),
+            (*frame).builtins.cast_mut(),
+        ] {
+            let entry = find_in_dict(exactly(dict.cast(), DICT)?, StackRef::uncounted(name))?;
+            if !entry.is_null() {
+                return self.load(StackRef::new((*entry).value));
+            }
+        }
+        None
+    }
+
+    #[inline(always)]
+    pub(crate) unsafe fn store_name(&mut self, is_global: bool) -> Option<()> {
+        let dict = match is_global {
+            true => exactly((*self.frame).globals.cast_mut().cast(), DICT)?,
+            false => self.namespace()?,
+        };
+        let name = StackRef::uncounted(self.name(self.argument()));
+        self.put(StackRef::uncounted(dict.cast()), name, self.top())?;
+        self.discard(1);
+        self.advance(1)
     }
 }

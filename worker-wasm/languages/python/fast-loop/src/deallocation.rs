@@ -1,0 +1,143 @@
+//! A shortcut in front of `_Py_Dealloc`, for the objects that programs free most often.
+//!
+//! It neither recurses nor runs Python code. It empties a container in CPython's order, so that CPython can continue
+//! with the first item that needs more.
+
+use core::ptr::null_mut;
+
+use crate::collector::{links_of, untrack};
+use crate::coverage::case;
+use crate::cpython::unexported::FREE_INSTANCE;
+use crate::cpython::{
+    COMPLEX, FLOAT, FreeList, IMMORTAL, INT, InlineValues, LIST, LIST_ITERATOR, List, OBJECT,
+    Object, PyMem_Free, PyObject_Free, RANGE_ITERATOR, RUNTIME, STR, SequenceIterator, Str, TUPLE,
+    TUPLE_ITERATOR, Tuple, Type, interpreter,
+};
+use crate::free_lists::{free_floats, free_ints, free_tuples};
+use crate::references::{is_number, items_of, prefix_of, require};
+
+#[link(wasm_import_module = "replaced")]
+unsafe extern "C" {
+    #[link_name = "_Py_Dealloc"]
+    fn original_deallocate(object: *mut Object);
+}
+
+#[unsafe(export_name = "replacement__Py_Dealloc")]
+unsafe extern "C" fn deallocate(object: *mut Object) {
+    if (*RUNTIME).reference_tracer != 0 || free_directly(object).is_none() {
+        original_deallocate(object);
+    }
+}
+
+/// It is not inlined, because its variables would take stack space in each level of CPython's recursion.
+#[inline(never)]
+unsafe fn free_directly(object: *mut Object) -> Option<()> {
+    let (class, lists) = ((*object).class, interpreter());
+    if (*class).flags & Type::HAS_GC == 0 {
+        return free_leaf(object);
+    }
+    let (list, limit) = if class == TUPLE {
+        let length = (*object.cast::<Tuple>()).length;
+        let list = free_tuples(length)?;
+        clear_backwards(items_of(object.cast()), length)?;
+        case((list, FreeList::MAX_TUPLES))
+    } else if class == LIST {
+        let list = object.cast::<List>();
+        clear_backwards((*list).items, (*list).length)?;
+        PyMem_Free((&raw mut (*list).items).replace(null_mut()));
+        case((&raw mut (*lists).free_lists, FreeList::MAX_LISTS))
+    } else if class == LIST_ITERATOR || class == TUPLE_ITERATOR {
+        clear(&raw mut (*object.cast::<SequenceIterator>()).sequence)?;
+        let list = match class == LIST_ITERATOR {
+            true => case(&raw mut (*lists).free_list_iterators),
+            false => case(&raw mut (*lists).free_tuple_iterators),
+        };
+        (list, FreeList::MAX_SEQUENCE_ITERATORS)
+    } else {
+        return free_instance(object);
+    };
+    untrack(object);
+    recycle(list, limit, object, links_of(object).cast());
+    Some(())
+}
+
+/// Frees an object that refers to no other.
+#[inline(always)]
+unsafe fn free_leaf(object: *mut Object) -> Option<()> {
+    let class = (*object).class;
+    let (list, limit) = if class == FLOAT {
+        case((free_floats(), FreeList::MAX_NUMBERS))
+    } else if class == INT && is_number(object) {
+        case((free_ints(), FreeList::MAX_NUMBERS))
+    } else if class == RANGE_ITERATOR {
+        let list = &raw mut (*interpreter()).free_range_iterators;
+        case((list, FreeList::MAX_RANGE_ITERATORS))
+    } else {
+        let is_plain_text = class == STR && (*object.cast::<Str>()).state as u8 == Str::PLAIN_ASCII;
+        require(is_plain_text || class == INT || class == COMPLEX)?;
+        PyObject_Free(case(object));
+        return Some(());
+    };
+    recycle(list, limit, object, object);
+    Some(())
+}
+
+/// Adds `object` to `list`. If that is full, it frees the `memory` that was allocated for the object.
+#[inline(always)]
+unsafe fn recycle(list: *mut FreeList, limit: i32, object: *mut Object, memory: *mut Object) {
+    match (*list).length < limit {
+        true => FreeList::push(list, case(object)),
+        false => PyObject_Free(case(memory)),
+    }
+}
+
+/// Empties a slot, unless that would free an object which refers to others.
+#[inline(always)]
+unsafe fn clear(slot: *mut *mut Object) -> Option<()> {
+    let item = *slot;
+    if !item.is_null() {
+        match (*item).count {
+            IMMORTAL.. => {}
+            2.. => (*item).count -= 1,
+            _ => free_leaf(item)?,
+        }
+        *slot = null_mut();
+    }
+    Some(())
+}
+
+#[inline(always)]
+unsafe fn clear_backwards(items: *mut *mut Object, length: usize) -> Option<()> {
+    for index in (0..length).rev() {
+        clear(items.add(index))?;
+    }
+    Some(())
+}
+
+/// Frees an instance of a Python class that has only inline attributes: no slots, finaliser or weak references.
+#[inline(always)]
+unsafe fn free_instance(instance: *mut Object) -> Option<()> {
+    let (class, prefix) = ((*instance).class, prefix_of(instance));
+    require((*class).flags & Type::HAS_INLINE_VALUES != 0)?;
+    require((*class).instance_bytes == size_of::<Object>())?;
+    require((*class).finalize == 0 && (*class).legacy_finalize == 0)?;
+    let mut base = class;
+    while (*base).deallocate == FREE_INSTANCE {
+        base = (*base).base;
+    }
+    require(base == OBJECT && (*prefix).weak_references.is_null() && (*prefix).dict.is_null())?;
+    let class = class.cast::<Object>().cast_mut();
+    let attributes = instance.add(1).cast::<InlineValues>();
+    require((2..IMMORTAL).contains(&(*class).count) && (*attributes).is_valid != 0)?;
+
+    let values = (&raw mut (*attributes).values).cast::<*mut Object>();
+    // If an attribute refers to the class, the instance's own reference might become the last.
+    for index in 0..(*attributes).capacity.into() {
+        require(*values.add(index) != class)?;
+        clear(values.add(index))?;
+    }
+    (*class).count -= 1;
+    untrack(instance);
+    PyObject_Free(case(prefix.cast()));
+    Some(())
+}
