@@ -6,6 +6,7 @@ instructions, and get values from the edges of what the fast loop handles.
 
 import array
 import collections
+import enum
 import functools
 import gc
 import math
@@ -48,8 +49,8 @@ class Plain:
     def __repr__(self):
         return "Plain"
 
-    def method(self, value):
-        return self.second, value
+    def method(self, value, other=0.75):
+        return self.second, value, other
 
     @property
     def either(self):
@@ -83,6 +84,22 @@ class Slotted:
     shared = "class"
     __init__, __repr__, method = Plain.__init__, Plain.__repr__, Plain.method
     either, __getitem__ = Plain.either, Plain.__getitem__
+
+
+class Point(collections.namedtuple("Point", "first second")):
+    shared = collections.namedtuple("Triple", "x y z").z
+
+
+class Colour(enum.Enum):
+    RED = 1
+
+
+class Hiding(type):
+    shared = property(lambda _: "of the metaclass")
+
+
+class Hidden(metaclass=Hiding):
+    shared, first = 2.5, staticmethod(3.5)
 
 
 class Table(dict):
@@ -239,6 +256,7 @@ EXPRESSIONS = {
         (<any> if <bool> else <any>) ; (<any> or <any>) ; depth(<index>) ; [tuple] ; frame_of(<any>).f_locals['_value']
         <owner>.either ; optional(<any>) ; optional(<any>, <any>) ; optional() ; starred(<any>) ; awaited(<any>)
         <owner>[<any>] ; bound(<any>) ; <dict>[Plain] ; <dict>.get(<owner>, 1) ; <complex> ; total ; <owner>.method
+        Point(<any>, <any>).second ; Point(1, 2).shared ; Colour.RED.value ; Hidden.shared ; Hidden.first
     """,
 }
 STATEMENT_FORMS = """

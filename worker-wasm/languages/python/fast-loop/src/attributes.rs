@@ -1,11 +1,13 @@
 //! Instructions that load and store attributes.
 
 use crate::coverage::case;
-use crate::cpython::{FUNCTION, MODULE, Module, OBJECT, Object, StackRef, Type};
+use crate::cpython::unexported::GET_FIELD;
+use crate::cpython::{FUNCTION, Field, MODULE, Module, OBJECT, Object, StackRef, TYPE, Type};
 use crate::instances::{class_attribute, inline_values, own_slot, values_of};
 use crate::machine::Machine;
 use crate::opcodes::units;
-use crate::references::{exactly, prefix_of, require};
+use crate::references::{exactly, items_of, prefix_of, require};
+use crate::sequences::length;
 
 /// The code units of the inline cache.
 const TYPE_VERSION: usize = 2;
@@ -43,7 +45,7 @@ impl Machine {
         self.replace::<1>(StackRef::new(attribute));
         self.release_last(owner);
         self.push_null_for_call();
-        self.advance(units::LOAD_ATTR)
+        self.advance_and_borrow(units::LOAD_ATTR)
     }
 
     #[inline(always)]
@@ -88,7 +90,7 @@ impl Machine {
         let owner = self.top();
         self.replace::<1>(StackRef::new(method));
         self.push(owner);
-        self.advance(units::LOAD_ATTR)
+        self.advance_and_borrow(units::LOAD_ATTR)
     }
 
     #[inline(always)]
@@ -103,13 +105,27 @@ impl Machine {
         self.load_method(self.cached(DESCRIPTOR))
     }
 
-    /// Loads an attribute or a method of an instance whose type is not the cached one.
+    /// Loads an attribute or a method that the instruction has not cached.
     #[inline(always)]
     pub(crate) unsafe fn load_any_attribute(&mut self) -> Option<()> {
         let (owner, name) = (self.top().object(), self.name(self.argument() >> 1));
-        require((*(*owner).class).get_attribute == (*OBJECT).get_attribute)?;
+        let class = (*owner).class;
+        let shared = class_attribute(class, name)?;
+        if (*class).get_attribute == (*TYPE).get_attribute {
+            // A constant of a class, such as a member of an enumeration.
+            let constant = class_attribute(owner.cast(), name)?;
+            require(shared.is_null() && !constant.is_null())?;
+            require((*(*constant).class).descriptor_get == 0)?;
+            return case(self.load_attribute(constant));
+        }
+        require((*class).get_attribute == (*OBJECT).get_attribute)?;
+        if (*class).flags & Type::IS_TUPLE != 0 {
+            require(!shared.is_null() && (*(*shared).class).descriptor_get == GET_FIELD)?;
+            let index = (*shared.cast::<Field>()).index;
+            require(index < length(owner))?;
+            return case(self.load_attribute(*items_of(owner.cast()).add(index)));
+        }
         let slot = own_slot(owner, name)?;
-        let shared = class_attribute((*owner).class, name)?;
         let is_method = !shared.is_null() && (*shared).class == FUNCTION;
         require(is_method || shared.is_null() || (*(*shared).class).descriptor_get == 0)?;
         if !slot.is_null() && !(*slot).is_null() {

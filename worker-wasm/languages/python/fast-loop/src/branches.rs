@@ -8,6 +8,7 @@ use crate::machine::Machine;
 use crate::numbers::{compact_int, float, int};
 use crate::opcodes::{self, units};
 use crate::references::{exactly, require};
+use crate::sequences::Sequence;
 
 // The linker replaces these with the module's global `pause_countdown`, which `pauses.mjs` describes.
 #[link(wasm_import_module = "linker")]
@@ -37,7 +38,19 @@ impl Machine {
     pub(crate) unsafe fn jump_backward(&mut self) -> Option<()> {
         self.check_no_event()?;
         self.count_towards_pause()?;
-        self.jump_backward_at_once(units::JUMP_BACKWARD)
+        self.jump_backward_at_once(units::JUMP_BACKWARD)?;
+        match self.opcode() {
+            opcodes::FOR_ITER_LIST => self.then(
+                opcodes::FOR_ITER_LIST,
+                #[inline(always)]
+                |it| case(it.next_of_sequence(Sequence::List)),
+            ),
+            _ => self.then(
+                opcodes::FOR_ITER_RANGE,
+                #[inline(always)]
+                |it| case(it.next_of_range()),
+            ),
+        }
     }
 
     /// Jumps back from the end of an instruction of `length` code units, without looking for events.
@@ -53,10 +66,10 @@ impl Machine {
     #[inline(always)]
     unsafe fn jump_if(&mut self, is_taken: bool) -> Option<()> {
         if is_taken {
-            return self.advance(units::POP_JUMP + self.argument());
+            return self.advance_and_borrow(units::POP_JUMP + self.argument());
         }
         match (*self.next.add(units::POP_JUMP)).opcode {
-            opcodes::NOT_TAKEN => self.advance(units::POP_JUMP + 1),
+            opcodes::NOT_TAKEN => self.advance_and_borrow(units::POP_JUMP + 1),
             _ => self.advance(units::POP_JUMP),
         }
     }

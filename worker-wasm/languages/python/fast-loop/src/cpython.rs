@@ -105,9 +105,10 @@ pub(crate) mod unexported {
     pub(crate) const CLASS_NAME: *mut Object = 3_265_604 as _;
     pub(crate) const SET_ITEM_NAME: *mut Object = 3_269_484 as _;
 
-    /// The table indices of `array_subscr`, `array_ass_subscr` and `subtype_dealloc`.
+    /// The table indices of `array_subscr`, `array_ass_subscr`, `tuplegetter_descr_get` and `subtype_dealloc`.
     pub(crate) const LOAD_FROM_ARRAY: usize = 2748;
     pub(crate) const STORE_IN_ARRAY: usize = 2749;
+    pub(crate) const GET_FIELD: usize = 5785;
     pub(crate) const FREE_INSTANCE: usize = 1267;
 }
 
@@ -190,6 +191,7 @@ impl Type {
     pub(crate) const HAS_INLINE_VALUES: u32 = 1 << 2;
     pub(crate) const IS_ON_HEAP: u32 = 1 << 9;
     pub(crate) const HAS_GC: u32 = 1 << 14;
+    pub(crate) const IS_TUPLE: u32 = 1 << 26;
     pub(crate) const IS_DICT: u32 = 1 << 29;
     pub(crate) const IS_TYPE: u32 = 1 << 31;
 }
@@ -470,6 +472,13 @@ pub(crate) struct Descriptor {
     pub(crate) name: *mut Object,
     _qualified_name: Skipped<4>,
     pub(crate) definition: usize,
+}
+
+/// `_tuplegetterobject`: the descriptor for a field of a named tuple.
+#[repr(C)]
+pub(crate) struct Field {
+    _head: Object,
+    pub(crate) index: usize,
 }
 
 /// `PyMethodObject`.

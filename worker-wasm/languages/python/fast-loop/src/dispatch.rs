@@ -54,7 +54,7 @@ unsafe extern "C" fn fast_loop(
 unsafe fn step(it: &mut Machine) -> Option<()> {
     match it.opcode() {
         NOP | NOT_TAKEN => case(it.advance(1)?),
-        PUSH_NULL => case(it.load(StackRef::NULL)?),
+        PUSH_NULL => case(it.push_null()?),
         POP_TOP | POP_ITER => case(it.pop_top()?),
         COPY => case(it.copy()?),
         SWAP => case(it.swap()?),
@@ -156,7 +156,7 @@ unsafe fn step(it: &mut Machine) -> Option<()> {
         YIELD_VALUE => case(it.yield_value()?),
         CALL_PY_EXACT_ARGS => case(it.call_function(false)?),
         CALL_PY_GENERAL => case(it.call_function(true)?),
-        CALL_BOUND_METHOD_EXACT_ARGS => case(apart!(it.call_bound_method())?),
+        CALL_BOUND_METHOD_EXACT_ARGS | CALL_BOUND_METHOD_GENERAL => case(apart!(it.call_bound_method())?),
         CALL_ALLOC_AND_ENTER_INIT => case(apart!(it.call_class())?),
         COPY_FREE_VARS => case(it.copy_free_variables()?),
         RESUME_CHECK => case(it.resume()?),

@@ -11,7 +11,7 @@ use crate::cpython::{
 };
 use crate::instances::new_instance;
 use crate::machine::{Machine, variables_of};
-use crate::opcodes::units;
+use crate::opcodes::{RESUME_CHECK, units};
 use crate::references::{exactly, items_of, require};
 
 /// The code unit of a call's inline cache that has the version of the function or class.
@@ -125,7 +125,11 @@ impl Machine {
         }
         self.set_stack_end(operands);
         self.enter(frame, units::CALL);
-        Some(())
+        self.then(
+            RESUME_CHECK,
+            #[inline(always)]
+            |it| case(it.resume()),
+        )
     }
 
     #[inline(always)]
@@ -134,12 +138,14 @@ impl Machine {
         let callable = *operands;
         let method = exactly::<BoundMethod>(callable.object(), BOUND_METHOD)?;
         let function = self.known_function((*method).function)?;
-        require(*operands.add(1) == StackRef::NULL && (*(*function).code).argument_count == count)?;
+        require(*operands.add(1) == StackRef::NULL)?;
+        check_positional(function, count)?;
         callable.check_shared()?;
         self.check_room_for([(*function).code])?;
 
         *operands.add(1) = StackRef::new((*method).receiver);
         let frame = self.push_frame(StackRef::new(function.cast()), operands.add(1), count);
+        add_defaults(frame, function, count);
         callable.release_shared();
         self.set_stack_end(operands);
         self.enter(frame, units::CALL);
@@ -224,7 +230,7 @@ impl Machine {
     pub(crate) unsafe fn resume(&mut self) -> Option<()> {
         require((*self.thread).eval_breaker == (*self.code()).instrumentation_version)?;
         self.count_towards_pause()?;
-        self.advance(1)
+        self.advance_and_borrow(1)
     }
 
     /// Returns from a function whose frame nothing else refers to, and whose variables keep only numbers alive.

@@ -15,7 +15,7 @@ use crate::free_lists::free_ints;
 use crate::hash_tables::entry_at;
 use crate::machine::Machine;
 use crate::numbers::{compact_int, new_compact_int, new_int};
-use crate::opcodes::{GET_ITER, units};
+use crate::opcodes::{GET_ITER, STORE_FAST, units};
 use crate::references::{exactly, is_number, items_of, require};
 use crate::sequences::{Sequence, length};
 use crate::strings::{ascii, character};
@@ -78,6 +78,16 @@ impl Machine {
         self.advance(1)
     }
 
+    #[inline(always)]
+    unsafe fn start_body(&mut self) -> Option<()> {
+        self.advance(units::FOR_ITER)?;
+        self.then(
+            STORE_FAST,
+            #[inline(always)]
+            |it| case(it.store_fast()),
+        )
+    }
+
     /// Jumps past the loop's body and its `END_FOR`.
     #[inline(always)]
     unsafe fn skip_body(&mut self) -> Option<()> {
@@ -92,7 +102,7 @@ impl Machine {
         }
         self.push(new_compact_int((*range).next)?);
         move_on(range);
-        self.advance(units::FOR_ITER)
+        self.start_body()
     }
 
     #[inline(always)]
@@ -114,7 +124,7 @@ impl Machine {
         }
         (*iterator).index = index + 1;
         self.push(StackRef::new(*kind.items(sequence).add(index)));
-        self.advance(units::FOR_ITER)
+        self.start_body()
     }
 
     /// Runs a step of an iterator that has no instruction of its own. Leaves at its end.

@@ -144,7 +144,6 @@ impl Machine {
         let prefix = self.next;
         (self.extension, self.next) = (self.argument() << u8::BITS, prefix.add(1));
         let outcome = run(self);
-        self.extension = 0;
         if outcome.is_none() {
             self.next = prefix;
         }
@@ -173,6 +172,21 @@ impl Machine {
         // A tracer compares the next instruction's line with this one's.
         (*self.frame).instruction = self.next;
         self.next = self.next.add(units);
+        self.extension = 0;
+        Some(())
+    }
+
+    /// Runs the next instruction without a dispatch if it has this opcode. That pays only for its usual successor.
+    #[inline(always)]
+    pub(crate) unsafe fn then(
+        &mut self,
+        opcode: u8,
+        run: impl FnOnce(&mut Self) -> Option<()>,
+    ) -> Option<()> {
+        if self.dying.is_null() && self.opcode() == opcode {
+            // If it leaves, the loop comes to it in the usual way.
+            run(self);
+        }
         Some(())
     }
 

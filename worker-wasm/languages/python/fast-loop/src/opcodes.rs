@@ -68,6 +68,7 @@ pub(crate) const BINARY_OP_SUBTRACT_FLOAT: u8 = 141;
 pub(crate) const BINARY_OP_SUBTRACT_INT: u8 = 142;
 pub(crate) const CALL_ALLOC_AND_ENTER_INIT: u8 = 143;
 pub(crate) const CALL_BOUND_METHOD_EXACT_ARGS: u8 = 144;
+pub(crate) const CALL_BOUND_METHOD_GENERAL: u8 = 145;
 pub(crate) const CALL_BUILTIN_CLASS: u8 = 146;
 pub(crate) const CALL_BUILTIN_FAST: u8 = 147;
 pub(crate) const CALL_BUILTIN_FAST_WITH_KEYWORDS: u8 = 148;

@@ -11,7 +11,7 @@ use crate::creation::{allocate_tuple, new_list};
 use crate::free_lists::{free_ints, free_tuples};
 use crate::machine::Machine;
 use crate::numbers::{compact_int, index, new_float, new_int, real, small_int};
-use crate::opcodes::units;
+use crate::opcodes::{STORE_FAST_STORE_FAST, units};
 use crate::references::{exactly, items_of, require};
 use crate::strings::{ascii, character};
 
@@ -113,7 +113,7 @@ impl Machine {
         at.release_into(free_ints());
         self.release_last(sequence);
         self.replace::<2>(item);
-        self.advance(units::BINARY_OP)
+        self.advance_and_borrow(units::BINARY_OP)
     }
 
     #[inline(always)]
@@ -273,6 +273,11 @@ impl Machine {
             }
             self.release_last(case(sequence));
         }
-        self.advance(units::UNPACK_SEQUENCE)
+        self.advance(units::UNPACK_SEQUENCE)?;
+        self.then(
+            STORE_FAST_STORE_FAST,
+            #[inline(always)]
+            |it| case(it.store_two_fast()),
+        )
     }
 }

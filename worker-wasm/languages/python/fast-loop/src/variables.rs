@@ -5,7 +5,7 @@ use crate::cpython::{Cell, DICT, Dict, DictKeys, Object, StackRef, StrEntry};
 use crate::hash_tables::{entries_of, find_in_dict};
 use crate::machine::Machine;
 use crate::numbers::small_int;
-use crate::opcodes::units;
+use crate::opcodes::{LOAD_FAST_BORROW, units};
 use crate::references::{exactly, items_of, require};
 
 impl Machine {
@@ -13,6 +13,23 @@ impl Machine {
     pub(crate) unsafe fn load(&mut self, value: StackRef) -> Option<()> {
         self.push(value);
         self.advance(1)
+    }
+
+    /// Ends an instruction after which most code loads a variable.
+    #[inline(always)]
+    pub(crate) unsafe fn advance_and_borrow(&mut self, units: usize) -> Option<()> {
+        self.advance(units)?;
+        self.then(
+            LOAD_FAST_BORROW,
+            #[inline(always)]
+            |it| case(it.borrow_fast()),
+        )
+    }
+
+    #[inline(always)]
+    pub(crate) unsafe fn push_null(&mut self) -> Option<()> {
+        self.push(StackRef::NULL);
+        self.advance_and_borrow(1)
     }
 
     #[inline(always)]
@@ -104,7 +121,7 @@ impl Machine {
     pub(crate) unsafe fn store_fast(&mut self) -> Option<()> {
         self.release_last(self.named_variable().replace(self.top()));
         self.discard(1);
-        self.advance(1)
+        self.advance_and_borrow(1)
     }
 
     #[inline(always)]
@@ -126,7 +143,7 @@ impl Machine {
         self.release_last(old_second);
         [*second, *first] = self.operands();
         self.discard(2);
-        self.advance(1)
+        self.advance_and_borrow(1)
     }
 
     #[inline(always)]
@@ -138,7 +155,8 @@ impl Machine {
     pub(crate) unsafe fn load_from_cell(&mut self) -> Option<()> {
         let content = *self.cell_content();
         require(!content.is_null())?;
-        self.load(StackRef::new(content))
+        self.push(StackRef::new(content));
+        self.advance_and_borrow(1)
     }
 
     #[inline(always)]
@@ -172,7 +190,7 @@ impl Machine {
         }
         self.push(StackRef::new(self.cached_entry(keys)?));
         self.push_null_for_call();
-        self.advance(units::LOAD_GLOBAL)
+        self.advance_and_borrow(units::LOAD_GLOBAL)
     }
 
     /// Returns the variables of code that is not in a function, if they are in an ordinary dictionary.
