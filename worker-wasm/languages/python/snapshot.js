@@ -102,8 +102,11 @@ class SnapshotRecorder {
     const files = this.saveFiles(file);
     /** @type {InterpreterState['memory']} */
     const memory = [];
-    for (let from = 0, end = this.size(); from < end; from += MEMORY_PART_BYTES) {
-      memory.push([from, file.add(module.HEAPU8.subarray(from, Math.min(end, from + MEMORY_PART_BYTES)))]);
+    // The stack, of 10 MB, is empty between two calls.
+    for (const [start, end] of [[0, module._emscripten_stack_get_end()], [module._emscripten_stack_get_base(), this.size()]]) {
+      for (let from = start; from < end; from += MEMORY_PART_BYTES) {
+        memory.push([from, file.add(module.HEAPU8.subarray(from, Math.min(end, from + MEMORY_PART_BYTES)))]);
+      }
     }
     return {
       ...linked, references, files, memory,
