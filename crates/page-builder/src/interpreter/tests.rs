@@ -132,11 +132,12 @@ fn programs_observe_no_difference_and_reach_every_case() -> Result<()> {
 }
 
 /// A file of the crate, a text in it, and a faulty replacement.
-const FAULTS: [(&str, &str, &str); 13] = [
+const FAULTS: [(&str, &str, &str); 14] = [
     ("arithmetic.rs", "left.div_euclid(right)", "left / right"),
     ("arithmetic.rs", " && (left < 0 || left >= right)", ""),
     ("attributes.rs", "self.release_last(owner);", ""),
     ("builtins.rs", "value > best_value", "value >= best_value"),
+    ("c_strings.rs", "bytes - length", "0"),
     ("collector.rs", "young_count + count <=", "young_count <="),
     ("containers.rs", " && inherits(class)", ""),
     ("deallocation.rs", "(0..length).rev()", "0..length"),

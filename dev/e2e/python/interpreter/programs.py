@@ -6,6 +6,7 @@ instructions, and get values from the edges of what the fast loop handles.
 
 import array
 import collections
+import ctypes
 import enum
 import functools
 import gc
@@ -490,6 +491,18 @@ def powers(pick):
     return hash((*[it**2 for it in bases], *[it**0.5 for it in bases]))
 
 
+def c_strings(pick):
+    """Measures and copies a text at each alignment, with a zero in front of it."""
+    results = []
+    for start in range(1, 9):
+        text = bytes(pick.choices([1, 97, 128, 255], k=pick.randrange(30)))
+        source, copy = (ctypes.create_string_buffer(it, 48) for it in (bytes(start) + text, b"x" * 48))
+        address = ctypes.c_void_p(ctypes.addressof(source) + start)
+        ctypes.pythonapi.strncpy(copy, address, pick.randrange(40))
+        results += [ctypes.string_at(address), copy.raw]
+    return b" ".join(results)
+
+
 def transcript(seed):
     pick = random.Random(seed)
     source = source_of(pick, is_function=pick.random() < 0.9)
@@ -520,6 +533,7 @@ def transcript(seed):
         roll,
         roll(),
         powers(pick),
+        c_strings(pick),
     )
     return "\n".join(lines)
 

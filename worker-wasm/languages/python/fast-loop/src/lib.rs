@@ -27,6 +27,7 @@ mod arithmetic;
 mod attributes;
 mod branches;
 mod builtins;
+mod c_strings;
 mod collector;
 mod comparisons;
 mod containers;
