@@ -11,7 +11,7 @@ const REACHED: &str = "reached ";
 
 /// `PYTHON_SEEDS` asks for more programs.
 fn seeds() -> String {
-    std::env::var("PYTHON_SEEDS").unwrap_or_else(|_| "120".into())
+    std::env::var("PYTHON_SEEDS").unwrap_or_else(|_| "240".into())
 }
 
 /// The directory in which the pages' build has made the runtime.
@@ -164,6 +164,7 @@ const FAULTS: [(&str, &str, &str); 14] = [
 #[test]
 fn planted_faults_are_noticed() -> Result<()> {
     let expected = unchanged_transcript();
+    let mut unnoticed = Vec::new();
     for (name, right, faulty) in FAULTS {
         let copy = tempfile::tempdir()?;
         fs::create_dir(copy.path().join("src"))?;
@@ -179,8 +180,11 @@ fn planted_faults_are_noticed() -> Result<()> {
         fs::write(&path, source.replacen(right, faulty, 1))?;
         let outcome = transcript_with(copy.path(), &["--cap-lints=allow"]);
         let outcome = outcome.and_then(|actual| compare(&expected, &actual));
-        assert!(outcome.is_err(), "{name} passes without {right}");
+        if outcome.is_ok() {
+            unnoticed.push((name, right));
+        }
     }
+    assert_eq!(unnoticed, []);
     Ok(())
 }
 

@@ -6,6 +6,7 @@ instructions, and get values from the edges of what the fast loop handles.
 
 import array
 import collections
+import contextlib
 import ctypes
 import enum
 import functools
@@ -60,6 +61,9 @@ class Plain:
     def __getitem__(self, key):
         return key, self.second
 
+    # Otherwise it would be an endless sequence.
+    __iter__ = None
+
 
 class Child(Plain):
     """It has its attributes in another order, and one that hides the method."""
@@ -84,7 +88,7 @@ class Slotted:
     __slots__ = "first", "second"
     shared = "class"
     __init__, __repr__, method = Plain.__init__, Plain.__repr__, Plain.method
-    either, __getitem__ = Plain.either, Plain.__getitem__
+    either, __getitem__, __iter__ = Plain.either, Plain.__getitem__, None
 
 
 class Point(collections.namedtuple("Point", "first second")):
@@ -212,7 +216,7 @@ EXPRESSIONS = {
         <int> & <int> ; <int> | <int> ; <int> ^ <int> ; <int> >> <index> ; <int> << <index> ; [int] << 29 ; <int> >> 63
         -<int> ; [int] ** 2 ; abs(<int>) ; min(<int>, <int>) ; max(<int>, <int>) ; int(<float>) ; ord(<str>) ; 300 ; 7
         len(<list>) ; len(<str>) ; len(<dict>) ; len(<bytes>) ; len(<tuple>) ; <bytes>[<index>] ; 123456789012
-        math.floor(<float>) ; math.ceil(<float>) ; <int>.bit_length() ; DICE.getrandbits(<index>) ; roll_bits(32)
+        math.floor(<float>) ; math.ceil(<float>) ; <int>.bit_length() ; DICE.getrandbits([index]) ; roll_bits(32)
         roll_bits(33) ; max(<int>, <index>, <int>) ; <array>[<index>]
     """,
     "index": "0 ; 1 ; 2 ; -1 ; [index] + 1",
@@ -220,7 +224,8 @@ EXPRESSIONS = {
         <float> + <float> ; <float> - <float> ; <float> * <float> ; <float> / <float> ; <int> / <int> ; -<float>
         <float> + <int> ; <int> - <float> ; <int> * <float> ; <float> / <int> ; abs(<float>) ; float(<int>) ; 1.25
         math.sqrt(<float>) ; math.sqrt(<int>) ; min(<float>, <float>)
-        max(<float>, <int>) ; math.pi ; [float] * [float] ; <float> ** 2 ; <float> ** <float> ; <int> ** 0.5
+        max(<float>, <int>) ; math.pi ; [float] * [float] ; <float> ** 2 ; (<float> / 1) ** <float>
+        <int> ** 0.5
         <float> % <float> ; <int> % 2.5 ; math.sin(<float>) ; math.cos(<int>) ; math.exp(<float>) ; math.log(<float>)
         math.tanh(<float>) ; math.log(<int>) ; DICE.random() ; roll() ; abs(<complex>) ; min(<float>, <int>, <float>)
     """,
@@ -277,19 +282,22 @@ STATEMENT_FORMS = """
     for [any], [any] in enumerate([list], 255): [list].pop() ; for [any] in zip(<tuple>, <list>, <list>): see([any])
     see([hash(it) for it in zip([1.5, 2.5, 3.5, 4.5], range(4))], [hash(it) for it in enumerate([1.5, 2.5, 3.5])])
     see(sum(it * 0.5 for it in range(3))) ; [list].sort(key=lambda it: grow([list]))
-    see([it * 1000 for it in range(<index>) if it is not cell]) ; churn()
+    see([it * 1000 for it in range([index]) if it is not cell]) ; churn()
     [any], [any] = PAIR ; Plain.shared = <float> ; depth(10**4)
     [dict][<key>] = <any> ; [dict][<key>] += 1.5 ; [dict][Plain] = <any> ; [dict][step + 10**5] = 0.5 ; total = <any>
     [set].add(<key>) ; [set].discard(<key>) ; [array][<index>] = <float> ; [array][<index>] = <index> ; see(<str>)
     see(<list>) ; see(<dict>, <set>) ; see(<complex>) ; see(<owner>) ; [owner].second = <any> ; bound = <owner>.method
     [owner].first = <float> ; watched = weakref.ref([owner], report) ; cycle(<any>)
-    for [any] in range(<index>): see([any]) ; for [any] in range(<int> % 9, <index>, <index>): see([any])
-    for [any] in range(<index>, 3): pass ; for [any] in <str>: see([any]) ; for [any] in iter(range(299, 302)): pass
+    for [any] in range([index]): see([any]) ; for [any] in range(<int> % 9, [index], <index>): see([any])
+    for [any] in range([index], 3): pass ; for [any] in <str>: see([any]) ; for [any] in iter(range(299, 302)): pass
     for [any], [any] in enumerate(<str>): see([any]) ; for [any], [any], [any] in zip(<str>, range(255, 259), <list>): 0
     for [any], [any] in small(<dict>).items(): see([any]) ; for [any] in small(<dict>).values(): see([any])
     for [any] in small([dict]): [dict].pop(<key>, 0) ; for [any] in small(<dict>).items(): see([any])
     for [any] in <list>: see([any], FAR) ; if <bool>: see(FAR) ; if not <bool>: see(FAR)
     [list].extend([<any>]) ; [int] = <int> * <int> + <int> ; see(<list>, <tuple>, <owner>)
+    see([int] % 2**61, [int] >> 0, [int] * 1) ; see(max(0.0, -0.0, 0), min([int], [int]))
+    see(overflow(), <float>, abs(complex(math.nan))) ; see(overflow(), <complex>, abs(complex(math.nan)))
+    [any] = [Noisy(1), [any], Noisy(2), [any]] ; [any] = Plain(<float>) ; watched = weakref.ref(Plain(1), report)
 """
 KINDS = ["int", "index", "float", "str", "key", "bytes", "tuple", "list", "dict", "set", "owner", "noisy", "any"]
 KINDS += ["complex", "array"]
@@ -399,6 +407,12 @@ def grow(items):
 
 def small(table):
     return table if len(table) < 100 else {}
+
+
+def overflow():
+    """Sets `errno`, which `abs` of a complex number with a NaN mistakes for an error of its own."""
+    with contextlib.suppress(OverflowError):
+        abs(complex(1.7e308, 1.7e308))
 
 
 def report(_):

@@ -6,7 +6,8 @@ use crate::creation::allocate;
 use crate::free_lists::{free_floats, free_ints};
 use crate::machine::Machine;
 use crate::numbers::{
-    DIGIT_BITS, compact_int, float, int, new_compact_int, new_float, new_wide_int, real,
+    DIGIT_BITS, check_no_errno, compact_int, float, int, new_compact_int, new_float, new_wide_int,
+    real,
 };
 use crate::opcodes::{operator, units};
 use crate::references::{exactly, require};
@@ -64,10 +65,13 @@ fn of_reals(operator: usize, left: f64, right: f64) -> Option<f64> {
 
 /// Applies an operator that needs the C library. Leaves for the operands that CPython treats specially.
 #[inline(always)]
-fn of_reals_with_library(operator: usize, left: f64, right: f64) -> Option<f64> {
+unsafe fn of_reals_with_library(operator: usize, left: f64, right: f64) -> Option<f64> {
     require(left.is_finite() && right.is_finite())?;
     let result = match operator {
-        operator::POWER if left > 0.0 || right == 2.0 => case(pow(left.abs(), right)),
+        operator::POWER if left > 0.0 || right == 2.0 => {
+            check_no_errno()?;
+            case(pow(left.abs(), right))
+        }
         operator::REMAINDER if left > 0.0 && right > 0.0 => case(fmod(left, right)),
         _ => return None,
     };
@@ -171,6 +175,7 @@ impl Machine {
         let parts = |it: StackRef| Some((*exactly::<Complex>(it.object(), COMPLEX)?).parts);
         let [left, right] = self.operands();
         let value = of_complex_numbers(operator, parts(left)?, parts(right)?)?;
+        check_no_errno()?;
         self.check_release_of_both()?;
         let result = allocate::<(), Complex>(COMPLEX, size_of::<Complex>())?;
         (*result).parts = value;

@@ -10,7 +10,8 @@ use crate::cpython::{
 use crate::instances::is_instance;
 use crate::machine::Machine;
 use crate::numbers::{
-    INT_LIMIT, compact_int, float, new_compact_int, new_float, new_int, real, small_int,
+    INT_LIMIT, check_no_errno, compact_int, float, new_compact_int, new_float, new_int, real,
+    small_int,
 };
 use crate::opcodes::units;
 use crate::powers::f64_sqrt;
@@ -68,6 +69,7 @@ impl Machine {
                 (_, value) => case(new_compact_int(-value?)?),
             },
             definitions::SQRT => {
+                check_no_errno()?;
                 let value = real(argument).filter(|it| *it >= 0.0)?;
                 case(new_float(f64_sqrt(value))?)
             }

@@ -98,6 +98,7 @@ unsafe extern "C" {
 pub(crate) mod unexported {
     use super::{Code, Object, Type};
 
+    pub(crate) const ERRNO: *const i32 = 4_006_608 as _;
     pub(crate) const ASCII_ITERATOR: *const Type = 3_223_120 as _;
     /// `_Py_InitCleanup`, the code that runs after `__init__`.
     pub(crate) const AFTER_INIT: *mut Code = 3_577_488 as _;

@@ -10,7 +10,9 @@ use crate::cpython::{
 use crate::free_lists::{free_floats, free_ints};
 use crate::hash_tables::{add_to_set, find_in_dict};
 use crate::machine::Machine;
-use crate::numbers::{INT_LIMIT, compact_int, float, int, new_float, new_int, real, small_int};
+use crate::numbers::{
+    INT_LIMIT, check_no_errno, compact_int, float, int, new_float, new_int, real, small_int,
+};
 use crate::opcodes::units;
 use crate::references::{exactly, require};
 use crate::strings::character;
@@ -139,6 +141,7 @@ unsafe fn of_number(definition: usize, argument: *mut Object) -> Option<StackRef
     };
     // Other results are mostly errors in Python.
     require(value.is_finite())?;
+    check_no_errno()?;
     new_float(value)
 }
 

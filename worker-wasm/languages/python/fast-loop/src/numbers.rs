@@ -1,6 +1,7 @@
 //! Reads and creates floats, and integers of up to 63 bits.
 
 use crate::coverage::case;
+use crate::cpython::unexported::ERRNO;
 use crate::cpython::{FLOAT, Float, FreeList, INT, Int, Object, RUNTIME, StackRef};
 use crate::creation::allocate;
 use crate::free_lists::{free_floats, free_ints};
@@ -16,6 +17,12 @@ const SMALL_INTS: core::ops::RangeInclusive<i32> = -5..=256;
 const ONE_DIGIT: u32 = 8;
 const SIGN: u32 = 3;
 const NEGATIVE: u32 = 2;
+
+/// Leaves where CPython would clear `errno`. An old value can show, as in `abs` of a complex number with a NaN.
+#[inline(always)]
+pub(crate) unsafe fn check_no_errno() -> Option<()> {
+    require(*ERRNO == 0)
+}
 
 #[inline(always)]
 pub(crate) unsafe fn float(object: *mut Object) -> Option<f64> {
