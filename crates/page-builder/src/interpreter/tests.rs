@@ -110,6 +110,7 @@ fn programs_observe_no_difference_and_reach_every_case() -> Result<()> {
     let expected = unchanged_transcript();
     for event in [
         "freed ",
+        "collected",
         "line ",
         "call ",
         "monitored ",

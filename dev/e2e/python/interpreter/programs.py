@@ -24,6 +24,7 @@ import weakref
 ITERATIONS = 36
 STATEMENTS = 14
 lines = []
+collections_started = []
 
 
 class Noisy:
@@ -287,7 +288,7 @@ STATEMENT_FORMS = """
     [dict][<key>] = <any> ; [dict][<key>] += 1.5 ; [dict][Plain] = <any> ; [dict][step + 10**5] = 0.5 ; total = <any>
     [set].add(<key>) ; [set].discard(<key>) ; [array][<index>] = <float> ; [array][<index>] = <index> ; see(<str>)
     see(<list>) ; see(<dict>, <set>) ; see(<complex>) ; see(<owner>) ; [owner].second = <any> ; bound = <owner>.method
-    [owner].first = <float> ; watched = weakref.ref([owner], report) ; cycle(<any>)
+    [owner].first = <float> ; watched = weak([owner]) ; cycle(<any>)
     for [any] in range([index]): see([any]) ; for [any] in range(<int> % 9, [index], <index>): see([any])
     for [any] in range([index], 3): pass ; for [any] in <str>: see([any]) ; for [any] in iter(range(299, 302)): pass
     for [any], [any] in enumerate(<str>): see([any]) ; for [any], [any], [any] in zip(<str>, range(255, 259), <list>): 0
@@ -297,7 +298,7 @@ STATEMENT_FORMS = """
     [list].extend([<any>]) ; [int] = <int> * <int> + <int> ; see(<list>, <tuple>, <owner>)
     see([int] % 2**61, [int] >> 0, [int] * 1) ; see(max(0.0, -0.0, 0), min([int], [int]))
     see(overflow(), <float>, abs(complex(math.nan))) ; see(overflow(), <complex>, abs(complex(math.nan)))
-    [any] = [Noisy(1), [any], Noisy(2), [any]] ; [any] = Plain(<float>) ; watched = weakref.ref(Plain(1), report)
+    [any] = [Noisy(1), [any], Noisy(2), [any]] ; [any] = Plain(<float>) ; watched = weak(Plain(1))
 """
 KINDS = ["int", "index", "float", "str", "key", "bytes", "tuple", "list", "dict", "set", "owner", "noisy", "any"]
 KINDS += ["complex", "array"]
@@ -415,8 +416,8 @@ def overflow():
         abs(complex(1.7e308, 1.7e308))
 
 
-def report(_):
-    see("unreachable")
+def weak(owner):
+    return weakref.ref(owner, lambda _: see("unreachable"))
 
 
 def cycle(value):
@@ -430,7 +431,7 @@ def churn():
     numbers = [it + 0.5 for it in range(1100)]
     for index in range(1100):
         numbers[index] = None
-    return [[it + 0.5] for it in range(110)][0]
+    return len([[it + 0.5] for it in range(110)])
 
 
 def described(value, depth=0):
@@ -441,7 +442,10 @@ def described(value, depth=0):
             parts = [*value, *value.values()] if isinstance(value, dict) else list(value)
         else:
             parts = [len(value)]
-        inside = ", ".join([described(it, depth + 1) for it in parts])
+        texts = [described(it, depth + 1) for it in parts]
+        # The hash of any other item of a set may be its address.
+        has_order = type(value) is not set or all(type(it) in (int, str) for it in parts)
+        inside = ", ".join(texts if has_order else sorted(texts))
         text = f"{type(value).__name__}{gc.is_tracked(value):d}+{value.__sizeof__()}({inside})"
     else:
         text = str(len(value)) if isinstance(value, (list, tuple, dict, set, frozenset)) else repr(value)
@@ -497,6 +501,15 @@ def watcher(pick):
             tracemalloc.stop()
 
     return watch
+
+
+def note_collection(phase, _):
+    """Sorts the lines of a collection, whose order depends on a flag that CPython leaves unset in new generators."""
+    if phase == "start":
+        collections_started.append(len(lines))
+    else:
+        start = collections_started.pop()
+        lines[start:] = ["collected", *sorted(lines[start:])]
 
 
 def powers(pick):
@@ -556,3 +569,4 @@ sys.monitoring.use_tool_id(0, "transcript")
 sys.setrecursionlimit(200)
 gc.collect()
 gc.freeze()
+gc.callbacks.append(note_collection)

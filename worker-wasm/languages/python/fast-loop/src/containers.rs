@@ -1,5 +1,6 @@
 //! Instructions on dictionaries and sets, and tests of membership.
 
+use crate::collector::check_can_track;
 use crate::comparisons::{EQUAL, compare};
 use crate::coverage::case;
 use crate::cpython::unexported::SET_ITEM_NAME;
@@ -25,15 +26,19 @@ unsafe fn as_dict(
     Some(object.cast())
 }
 
-/// A class such as `Counter` has a function of its own in the slot, because that is also for `del`.
 #[inline(always)]
 unsafe fn inherits_store(class: *const Type) -> bool {
-    let is_original = |it: *mut Descriptor| (*it).owner == DICT && (*it).name == SET_ITEM_NAME;
-    let method = || class_attribute(class, SET_ITEM_NAME).filter(|it| !it.is_null());
-    (*(*class).mapping).store == (*(*DICT).mapping).store
-        || method()
-            .and_then(|it| exactly(it, SLOT_WRAPPER))
-            .is_some_and(is_original)
+    (*(*class).mapping).store == (*(*DICT).mapping).store || check_inherited_method(class).is_some()
+}
+
+/// A class such as `Counter` has a function of its own in the slot, because that is also for `del`.
+#[inline(always)]
+unsafe fn check_inherited_method(class: *const Type) -> Option<()> {
+    let method = class_attribute(class, SET_ITEM_NAME).filter(|it| !it.is_null())?;
+    let method = exactly::<Descriptor>(method, SLOT_WRAPPER)?;
+    require((*method).owner == DICT && (*method).name == SET_ITEM_NAME)?;
+    // CPython calls it through two tuples of arguments.
+    case(check_can_track(2))
 }
 
 #[inline(always)]

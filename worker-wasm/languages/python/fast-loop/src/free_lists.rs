@@ -62,7 +62,7 @@ impl Machine {
 
 #[inline(always)]
 unsafe fn balance(list: *mut FreeList, class: *const Type) -> Option<()> {
-    while (*list).length > FreeList::MAX_NUMBERS {
+    for _ in FreeList::MAX_NUMBERS..(*list).length {
         PyObject_Free(case(FreeList::pop(list)?));
     }
     if (*list).length == 0 {
