@@ -23,6 +23,7 @@
 )]
 
 mod allocator;
+mod apart;
 mod arithmetic;
 mod attributes;
 mod branches;

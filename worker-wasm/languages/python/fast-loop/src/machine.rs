@@ -1,17 +1,17 @@
 //! The state of the loop: the frame, the next instruction and the evaluation stack.
 //!
-//! Everything is inlined into one function, so that an engine can keep the fields in registers.
+//! Its methods are all inlined, so that an engine can keep the fields in registers.
 
 use core::ptr::null_mut;
 
-use crate::cpython::{_Py_Dealloc, Code, CodeUnit, Frame, Object, RUNTIME, StackRef, Thread};
-use crate::references::{is_number, items_of, require};
+use crate::cpython::{Code, CodeUnit, Frame, Object, StackRef, Thread};
+use crate::references::{items_of, require};
 
 /// The stack's slots around its end.
 ///
 /// WebAssembly has no negative offsets, so a pointer to the end itself would need a subtraction for each access.
 #[repr(C)]
-struct Window {
+pub(crate) struct Window {
     used: [StackRef; 4],
     free: [StackRef; 2],
 }
@@ -19,14 +19,11 @@ struct Window {
 /// The adaptive counter of an instruction has its value above these bits.
 const BACKOFF_BITS: u16 = 4;
 
-/// The bit of an instruction's address with which `run_apart` says that the loop must leave there.
-const LEAVES: usize = 1;
-
 pub(crate) struct Machine {
     pub(crate) thread: *mut Thread,
     pub(crate) frame: *mut Frame,
     pub(crate) next: *mut CodeUnit,
-    window: *mut Window,
+    pub(crate) window: *mut Window,
     // Between two instructions the other fields are constants, and so need no register.
     /// Whether the instruction runs apart from the loop.
     pub(crate) may_call: bool,
@@ -34,32 +31,6 @@ pub(crate) struct Machine {
     extension: usize,
     /// An object whose last reference the instruction has given up, or null.
     pub(crate) dying: *mut Object,
-}
-
-#[inline(never)]
-unsafe fn run_apart(
-    run: impl FnOnce(&mut Machine) -> Option<()>,
-    thread: *mut Thread,
-    frame: *mut Frame,
-    next: *mut CodeUnit,
-    window: *mut Window,
-) -> *mut CodeUnit {
-    let mut machine = Machine {
-        window,
-        may_call: true,
-        ..Machine::new(thread, frame, next, null_mut())
-    };
-    let is_done = run(&mut machine).is_some();
-    (*machine.frame).stack_end = machine.stack_end();
-    if !machine.dying.is_null() {
-        (*machine.dying).count = 0;
-        _Py_Dealloc(machine.dying);
-    }
-    // A finaliser may have started the tracer.
-    match is_done && (*RUNTIME).reference_tracer == 0 {
-        true => machine.next,
-        false => machine.next.wrapping_byte_add(LEAVES),
-    }
 }
 
 impl Machine {
@@ -81,58 +52,6 @@ impl Machine {
         };
         machine.set_stack_end(stack_end);
         machine
-    }
-
-    /// Runs an instruction in a function of its own, where it may call others.
-    ///
-    /// The state is read again afterwards. An engine would keep all that outlives a call in memory, in the whole loop.
-    #[inline(always)]
-    pub(crate) unsafe fn apart(&mut self, run: impl FnOnce(&mut Self) -> Option<()>) -> Option<()> {
-        let next = run_apart(run, self.thread, self.frame, self.next, self.window);
-        self.frame = (*self.thread).current_frame;
-        self.set_stack_end((*self.frame).stack_end);
-        self.next = next.map_addr(|it| it & !LEAVES);
-        require(next.addr() & LEAVES == 0)
-    }
-
-    /// Gives up a reference to any object. If that was the last one, the object is freed after the instruction.
-    ///
-    /// Freeing can run Python code. So this must be the last reference that CPython's own instruction releases, unless
-    /// only strings, numbers and tuples of those are freed with it. An instruction has at most one such object.
-    #[inline(always)]
-    pub(crate) unsafe fn release_last(&mut self, value: StackRef) {
-        match value.is_unique() && !is_number(value.object()) {
-            true => self.dying = value.object(),
-            false => value.release(),
-        }
-    }
-
-    /// Leaves unless `release_both` can take the two operands, because at most one of them is freed.
-    #[inline(always)]
-    pub(crate) unsafe fn check_release_of_both(&self) -> Option<()> {
-        let [left, right] = self.operands();
-        left.check_shared().or(right.check_shared())
-    }
-
-    /// Gives up the two operands, whose freeing must not run Python code.
-    #[inline(always)]
-    pub(crate) unsafe fn release_both(&mut self) {
-        for operand in self.operands::<2>() {
-            self.release_last(operand);
-        }
-    }
-
-    /// Frees the object from `release_last`, if there is one.
-    #[inline(always)]
-    pub(crate) unsafe fn free_dying(&mut self) -> Option<()> {
-        let dying = core::mem::replace(&mut self.dying, null_mut());
-        if dying.is_null() {
-            return Some(());
-        }
-        self.apart(move |it| {
-            it.dying = dying;
-            Some(())
-        })
     }
 
     /// Runs the instruction that follows `EXTENDED_ARG`. It leaves at the prefix, which CPython needs too.
