@@ -3,7 +3,7 @@
 // OTHER_NODES lists further `node` programs, separated like PATH. The stand-in for a newer engine always runs.
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { mkdtempSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
+import { existsSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import process from 'node:process';
@@ -16,7 +16,11 @@ const inputs = join(process.env.CARGO_TARGET_DIR ?? join(root, 'target'), 'wasm/
 const COUNTS_ADDRESS = 512 << 20;
 const shipped = brotliDecompressSync(readFileSync(join(root, 'dist/python.pack')));
 const parts = JSON.parse(/const PARTS = (.*);/.exec(shipped.toString('utf8', 0, 10_000))[1]);
-const clientModules = parts.map(([name]) => name).filter((name) => /^_.*\.py$/.test(name));
+/** The bundle has the bytecode of each module that the builder was given. */
+const clientModules = parts.flatMap(([name]) => /^(cluster_client\..*)\.pyc$/.exec(name)?.[1] ?? []).map((name) => {
+  const stem = join(root, 'clients/python/src', ...name.split('.'));
+  return existsSync(`${stem}.py`) ? `${stem}.py` : join(stem, '__init__.py');
+});
 
 /** Adds a `navigator`, and the call trampoline that needs WebAssembly GC, as a module that re-exports JavaScript. */
 function pretendNewer() {
@@ -53,8 +57,7 @@ for (const [name, node, ...flags] of builders) {
     const range = [COUNTS_ADDRESS, COUNTS_ADDRESS + counts.length].map(String);
     execFileSync(node, [...flags, join(root, 'worker-wasm/languages/python/train.mjs'), directory, ...range]);
     assert.ok(readFileSync(join(directory, 'counts.bin')).equals(counts), 'the training runs differ');
-    const modules = clientModules.map((module) => join(root, 'clients/python/src/cluster_client', module));
-    execFileSync(node, [...flags, join(root, 'worker-wasm/languages/python/prepare.mjs'), directory, '0', ...modules]);
+    execFileSync(node, [...flags, join(root, 'worker-wasm/languages/python/prepare.mjs'), directory, '0', ...clientModules]);
     assert.ok(brotliDecompressSync(readFileSync(join(directory, 'python.pack'))).equals(shipped), 'the bundles differ');
   });
 }
