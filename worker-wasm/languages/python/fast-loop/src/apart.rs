@@ -2,7 +2,10 @@
 
 use core::ptr::null_mut;
 
-use crate::cpython::{_Py_Dealloc, CodeUnit, Frame, RUNTIME, StackRef, Thread};
+use crate::cpython::{
+    _Py_Dealloc, CodeUnit, FLOAT, Frame, FreeList, INT, RUNTIME, StackRef, Thread,
+};
+use crate::free_lists::{balance, free_floats, free_ints};
 use crate::machine::{Machine, Window};
 use crate::references::{is_number, require};
 
@@ -83,5 +86,16 @@ impl Machine {
             it.dying = dying;
             Some(())
         })
+    }
+
+    /// Refills the lists of numbers if one is empty, and shortens them if they are far beyond CPython's limit. The loop
+    /// checks no limit when it frees a number, but it ends at least at each pause.
+    ///
+    /// Returns `None` if there is nothing to do. Otherwise the instruction that has left is worth another try.
+    #[inline(always)]
+    pub(crate) unsafe fn balance_free_lists(&mut self) -> Option<()> {
+        let (floats, ints) = ((*free_floats()).length, (*free_ints()).length);
+        require(floats == 0 || ints == 0 || floats + ints > 10 * FreeList::MAX_NUMBERS)?;
+        self.apart(|_| balance(free_floats(), FLOAT).and(balance(free_ints(), INT)))
     }
 }
