@@ -9,11 +9,12 @@ use crate::collector::{links_of, untrack};
 use crate::coverage::case;
 use crate::cpython::unexported::FREE_INSTANCE;
 use crate::cpython::{
-    COMPLEX, FLOAT, FreeList, IMMORTAL, INT, InlineValues, LIST, LIST_ITERATOR, List, OBJECT,
-    Object, PyMem_Free, PyObject_Free, RANGE_ITERATOR, RUNTIME, STR, SequenceIterator, Str, TUPLE,
-    TUPLE_ITERATOR, Tuple, Type, interpreter,
+    COMPLEX, FLOAT, FreeList, IMMORTAL, INT, LIST, LIST_ITERATOR, List, OBJECT, Object, PyMem_Free,
+    PyObject_Free, RANGE_ITERATOR, RUNTIME, STR, SequenceIterator, Str, TUPLE, TUPLE_ITERATOR,
+    Tuple, Type, interpreter,
 };
 use crate::free_lists::{free_floats, free_ints, free_tuples};
+use crate::instances::{inline_values, values_of};
 use crate::references::{is_number, items_of, prefix_of, require};
 
 #[link(wasm_import_module = "replaced")]
@@ -127,10 +128,10 @@ unsafe fn free_instance(instance: *mut Object) -> Option<()> {
     }
     require(base == OBJECT && (*prefix).weak_references.is_null() && (*prefix).dict.is_null())?;
     let class = class.cast::<Object>().cast_mut();
-    let attributes = instance.add(1).cast::<InlineValues>();
-    require((2..IMMORTAL).contains(&(*class).count) && (*attributes).is_valid != 0)?;
+    let attributes = inline_values(instance)?;
+    require((2..IMMORTAL).contains(&(*class).count))?;
 
-    let values = (&raw mut (*attributes).values).cast::<*mut Object>();
+    let values = values_of(attributes);
     // If an attribute refers to the class, the instance's own reference might become the last.
     for index in 0..(*attributes).capacity.into() {
         require(*values.add(index) != class)?;
