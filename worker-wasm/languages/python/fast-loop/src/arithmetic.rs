@@ -46,7 +46,7 @@ fn of_ints(operator: usize, left: i64, right: i64) -> Option<i64> {
 /// `checked_mul` would call a library function for 128 bits.
 #[inline(always)]
 fn product(left: i64, right: i64) -> Option<i64> {
-    /// It is below the limit of `i64` by far more than the estimate's error.
+    /// This bound is below the largest `i64` by far more than the rounding error of the product of floats.
     const LIMIT: f64 = 9.2e18;
     require((left as f64 * right as f64).abs() < LIMIT)?;
     Some(left * right)

@@ -98,7 +98,7 @@ unsafe extern "C" fn rich_compare(
     }
 }
 
-/// It is not inlined, because its variables would take stack space in each level of CPython's recursion.
+// If this function were inlined, its variables would take stack space in each level of CPython's recursion.
 #[inline(never)]
 unsafe fn compare_directly(left: *mut Object, right: *mut Object, operator: u32) -> Option<bool> {
     // The operators are `<`, `<=`, `==`, `!=`, `>` and `>=`.

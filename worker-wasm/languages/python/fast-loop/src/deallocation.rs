@@ -30,7 +30,7 @@ unsafe extern "C" fn deallocate(object: *mut Object) {
     }
 }
 
-/// It is not inlined, because its variables would take stack space in each level of CPython's recursion.
+// If this function were inlined, its variables would take stack space in each level of CPython's recursion.
 #[inline(never)]
 unsafe fn free_directly(object: *mut Object) -> Option<()> {
     let (class, lists) = ((*object).class, interpreter());

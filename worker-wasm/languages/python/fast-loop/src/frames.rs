@@ -235,8 +235,8 @@ impl Machine {
 
     /// Returns from a function whose frame nothing else refers to, and whose variables keep only numbers alive.
     ///
-    /// It can give up after a change. It releases the variables in CPython's order, and
-    /// empties each. So if one needs more, `return_and_clear` continues with the work that remains.
+    /// This method can return `None` after a change. It releases the variables in CPython's order and empties each, so
+    /// `return_and_clear` can continue with the first one that frees another kind of object.
     #[inline(always)]
     pub(crate) unsafe fn return_value(&mut self) -> Option<()> {
         let (thread, frame) = (self.thread, self.frame);

@@ -21,12 +21,12 @@ pub(crate) unsafe fn new_instance(class: *mut Type) -> Option<StackRef> {
     require((*class).flags & FLAGS == FLAGS && (*class).instance_bytes == size_of::<Object>())?;
     check_can_track(1)?;
     let keys = (*class).shared_keys;
-    let room = (*keys).used_entries + (*keys).free_entries as usize;
-    let value_bytes = room * size_of::<*mut Object>() + room.next_multiple_of(4);
+    let slots = (*keys).used_entries + (*keys).free_entries as usize;
+    let value_bytes = slots * size_of::<*mut Object>() + slots.next_multiple_of(4);
     let bytes = size_of::<Object>() + offset_of!(InlineValues, values) + value_bytes;
     let instance = allocate::<Prefix, Object>(class, bytes)?;
     StackRef::new(class.cast());
-    // Each instance leaves less room for attributes that none has had so far.
+    // Each new instance reduces the capacity for attributes that no instance has had so far.
     if (*keys).free_entries > 1 {
         (*keys).free_entries -= case(1);
     }

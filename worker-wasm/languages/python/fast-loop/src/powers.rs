@@ -5,7 +5,7 @@
 
 use crate::coverage::case;
 
-/// It keeps a margin for the rounding of the errors below.
+/// This bound is below 0.46, because the computed errors are themselves rounded.
 const MAX_ERROR_ULPS: f64 = 0.44;
 /// Within these magnitudes, no part of a square overflows or underflows.
 const ORDINARY: core::ops::Range<f64> = 1e-100..1e100;
