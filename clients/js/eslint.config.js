@@ -3,7 +3,7 @@ import { defineConfig, globalIgnores } from 'eslint/config';
 import tseslint from 'typescript-eslint';
 
 export default defineConfig(
-  globalIgnores(['dist', 'dist-test']),
+  globalIgnores(['dist']),
   js.configs.recommended,
   {
     files: ['**/*.ts'],

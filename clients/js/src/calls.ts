@@ -1,13 +1,13 @@
 /** `Cluster.submit`: single calls. Calls that are made while earlier ones are being sent become one job. */
 
-import { ClusterError, errorOf } from './errors.js';
-import type { Http } from './http.js';
-import { type Item, type Part, itemOf, partsOf } from './items.js';
-import type { Draft } from './programs.js';
-import { type Row, outcomeOf } from './results.js';
-import type { NextStream } from './seeds.js';
-import { Abandoned, type CallJob, type Session } from './session.js';
-import { LinkedAbort, reasonOf } from './waiting.js';
+import { ClusterError, errorOf } from './errors.ts';
+import type { Http } from './http.ts';
+import { type Item, type Part, itemOf, partsOf } from './items.ts';
+import type { Draft } from './programs.ts';
+import { type Row, outcomeOf } from './results.ts';
+import type { NextStream } from './seeds.ts';
+import { Abandoned, type CallJob, type Session } from './session.ts';
+import { LinkedAbort, reasonOf } from './waiting.ts';
 
 /** A promise of a function's return value on a device. */
 export interface Call<Result> extends Promise<Result> {

@@ -1,12 +1,12 @@
 /** The results of one job of `map`. They arrive in completion order, and are read in the order of the items. */
 
-import { ClusterError, errorOf } from './errors.js';
-import type { Http } from './http.js';
-import type { Part } from './items.js';
-import { Prefetcher } from './prefetcher.js';
-import { type End, type Row, follow } from './results.js';
-import { Abandoned, type CallJob, type Session } from './session.js';
-import { throwIfAborted, unlessAborted } from './waiting.js';
+import { ClusterError, errorOf } from './errors.ts';
+import type { Http } from './http.ts';
+import type { Part } from './items.ts';
+import { Prefetcher } from './prefetcher.ts';
+import { type End, type Row, follow } from './results.ts';
+import { Abandoned, type CallJob, type Session } from './session.ts';
+import { throwIfAborted, unlessAborted } from './waiting.ts';
 
 /** Beyond this many unread bytes, further results stay on the server until they are read. */
 const MAX_UNREAD_BYTES = 32 << 20;
@@ -51,8 +51,8 @@ export class ChunkResults {
     this.#offset = offset;
     this.#signal = signal;
     this.#count = part.items.length;
-    let markEnded: () => void;
-    this.ended = new Promise((resolve) => (markEnded = resolve));
+    const { promise: ended, resolve: markEnded }: PromiseWithResolvers<void> = Promise.withResolvers();
+    this.ended = ended;
     this.accepted = session.start({
       items: part.items,
       submission: { fields: { ...fields, args: { offset } }, files },

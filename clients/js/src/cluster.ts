@@ -1,21 +1,21 @@
 /** `Cluster`, the entry point of this package, and its options. */
 
-import { Batch, type Call } from './calls.js';
-import { notify } from './errors.js';
-import { type RunningJob, type Uses, callableOf, sourceOf } from './functions.js';
-import { confirmGroups, restrictions, withRequiredGroup } from './groups.js';
-import { Http } from './http.js';
-import { Job, type Abortable, type AccessOptions, type JobOptions, type Reducer, submit } from './jobs.js';
-import { checkSize, checkTimeZone } from './limits.js';
-import { type Items, mapped } from './mapping.js';
-import { openFile } from './platform.js';
-import { Draft, type Files, nameOf, reducerOf } from './programs.js';
-import { bundled, isProject } from './projects.js';
-import { RandomStreams, isSeeded } from './seeds.js';
-import { Session } from './session.js';
-import { account, allowsPlainHttp } from './settings.js';
-import { type Dataset, type Reading, createDataset } from './storage.js';
-import { encode } from './values.js';
+import { Batch, type Call } from './calls.ts';
+import { notify } from './errors.ts';
+import { type RunningJob, type Uses, callableOf, sourceOf } from './functions.ts';
+import { confirmGroups, restrictions, withRequiredGroup } from './groups.ts';
+import { Http } from './http.ts';
+import { Job, type Abortable, type AccessOptions, type JobOptions, type Reducer, submit } from './jobs.ts';
+import { checkSize, checkTimeZone } from './limits.ts';
+import { type Items, mapped } from './mapping.ts';
+import { openFile } from './platform.ts';
+import { Draft, type Files, nameOf, reducerOf } from './programs.ts';
+import { bundled, isProject } from './projects.ts';
+import { RandomStreams, isSeeded } from './seeds.ts';
+import { Session } from './session.ts';
+import { account, allowsPlainHttp } from './settings.ts';
+import { type Dataset, type Reading, createDataset } from './storage.ts';
+import { encode } from './values.ts';
 
 /** The options of `map` and `submit`. */
 export interface CallOptions extends JobOptions, Abortable {

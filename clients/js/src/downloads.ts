@@ -1,10 +1,10 @@
 /** The parts of a result that are not in its JSON: buffers of the response, and files to download. */
 
-import { ClusterError } from './errors.js';
-import type { Http } from './http.js';
-import { hashOf } from './storage.js';
-import { decode } from './values.js';
-import { Backoff, sleep, throwIfAborted } from './waiting.js';
+import { ClusterError } from './errors.ts';
+import type { Http } from './http.ts';
+import { hashOf } from './storage.ts';
+import { decode } from './values.ts';
+import { Backoff, sleep, throwIfAborted } from './waiting.ts';
 
 /** The limit for the files of one result, which a device chooses. Servers allow 256 MiB by default. */
 const MAX_RESULT_BYTES = 2 ** 30;

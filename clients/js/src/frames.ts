@@ -1,8 +1,8 @@
 /** The response of `POST /api/calls`: lines of JSON, some of which are followed by raw buffers. */
 
-import { ClusterError } from './errors.js';
-import type { Blocked } from './notices.js';
-import { type Row, parseLine } from './results.js';
+import { ClusterError } from './errors.ts';
+import type { Blocked } from './notices.ts';
+import { type Row, parseLine } from './results.ts';
 
 /** One line of the response, about one job. A frame with a `seq` is a result. */
 export interface Frame extends Row {

@@ -1,6 +1,6 @@
 /** Builds the source of a program from a function and the values that it uses. */
 
-import { encode } from './values.js';
+import { encode } from './values.ts';
 
 /** A function that runs on a device. */
 export type Remote<Args extends readonly unknown[], Result> = (...args: Args) => Result;

@@ -1,8 +1,8 @@
 /** The options that restrict a job to a device group, or hide it from other keys. */
 
-import { ClusterError } from './errors.js';
-import type { Http } from './http.js';
-import type { AccessOptions, JobOptions } from './jobs.js';
+import { ClusterError } from './errors.ts';
+import type { Http } from './http.ts';
+import type { AccessOptions, JobOptions } from './jobs.ts';
 
 const NAMES = ['group', 'verifyOn', 'private', 'requires'];
 const SIMILAR = /^(gr[ou]{1,2}ps?|.*group.*|verify_?on|privat)$/i;

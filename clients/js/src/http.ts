@@ -4,12 +4,12 @@
  * Every request can be repeated safely, because each POST carries an `Idempotency-Key`.
  */
 
-import { ClusterError, withSetting } from './errors.js';
-import { quoteLongIntegers } from './integers.js';
-import { WaitNotices } from './notices.js';
-import { checkEncryption } from './plain-http.js';
-import { SecretSearch } from './secrets.js';
-import { Backoff, Semaphore, LinkedAbort, sleep, throwIfAborted } from './waiting.js';
+import { ClusterError, withSetting } from './errors.ts';
+import { quoteLongIntegers } from './integers.ts';
+import { WaitNotices } from './notices.ts';
+import { checkEncryption } from './plain-http.ts';
+import { SecretSearch } from './secrets.ts';
+import { Backoff, Semaphore, LinkedAbort, sleep, throwIfAborted } from './waiting.ts';
 
 /** The client submits work only to a server with the same `apiRevision`. */
 export const API_REVISION = 2;
@@ -57,17 +57,19 @@ export interface Refusal {
 
 /** An error response, with its body. */
 export class RefusedError extends ClusterError {
-  constructor(
-    readonly refusal: Refusal,
-    status: number,
-    readonly retryAfterMs: number | undefined,
-  ) {
+  readonly refusal: Refusal;
+  readonly retryAfterMs: number | undefined;
+
+  constructor(refusal: Refusal, status: number, retryAfterMs: number | undefined) {
     const advice = status === 401 ? ' Set CLIENT_API_KEY to a key of this server, or pass it as { key }.' : '';
     super(withSetting(refusal.error) + advice, { status });
+    this.refusal = refusal;
+    this.retryAfterMs = retryAfterMs;
   }
 }
 
 export class Http {
+  readonly retryMs: number;
   /** Permits for uploads and downloads of files. */
   readonly transfers = new Semaphore(4);
   /** Hashes of files that were uploaded. The server may have deleted them since. */
@@ -88,16 +90,11 @@ export class Http {
    * `retryMs` is how long to retry failed requests to a server that has responded before, in case it is restarting or
    * the network is down.
    */
-  constructor(
-    address: string,
-    key: string,
-    readonly retryMs = Infinity,
-    allowPlainHttp = false,
-    allowedSecrets: readonly string[] = [],
-  ) {
+  constructor(address: string, key: string, retryMs = Infinity, allowPlainHttp = false, allowedSecrets: readonly string[] = []) {
     if (typeof retryMs !== 'number' || !(retryMs >= 0)) {
       throw new TypeError('retryMs must be a number of 0 or more. Leave it out to retry without a limit');
     }
+    this.retryMs = retryMs;
     this.variables = () => ({ CLUSTER_HOST: address, CLIENT_API_KEY: key, ...(allowPlainHttp && { CLUSTER_ALLOW_PLAIN_HTTP: '1' }) });
     this.#maySendKey = allowPlainHttp;
     this.secrets = new SecretSearch(key, allowedSecrets);
@@ -328,8 +325,7 @@ function retryAfterMs(response: Response): number | undefined {
 
 /** Returns 32 random hexadecimal digits. `crypto.randomUUID` is missing on pages served over plain HTTP. */
 export function randomId(): string {
-  const words = crypto.getRandomValues(new Uint32Array(4));
-  return Array.from(words, (word) => word.toString(16).padStart(8, '0')).join('');
+  return crypto.getRandomValues(new Uint8Array(16)).toHex();
 }
 
 function withIdempotencyKey(request: Request): Request {
@@ -342,7 +338,7 @@ function authHeadersOf(address: string, key: string): Record<string, string> {
   const { username, password } = new URL(address);
   if (username === '') return { authorization: `Bearer ${key}` };
   const login = new TextEncoder().encode(`${decodeURIComponent(username)}:${decodeURIComponent(password)}`);
-  return { authorization: `Basic ${btoa(String.fromCharCode(...login))}`, 'x-client-token': key };
+  return { authorization: `Basic ${login.toBase64()}`, 'x-client-token': key };
 }
 
 function baseOf(address: string): string {

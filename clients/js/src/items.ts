@@ -3,11 +3,11 @@
  * `PRELUDE` in `functions.ts` decodes them on devices.
  */
 
-import { type Http, randomId } from './http.js';
-import type { Submission } from './jobs.js';
-import type { NextStream } from './seeds.js';
-import { storeAll } from './storage.js';
-import { encode } from './values.js';
+import { type Http, randomId } from './http.ts';
+import type { Submission } from './jobs.ts';
+import type { NextStream } from './seeds.ts';
+import { storeAll } from './storage.ts';
+import { encode } from './values.ts';
 
 type Bytes = Uint8Array<ArrayBuffer>;
 

@@ -1,14 +1,14 @@
 /** Jobs: their options, their submission, and the `Job` handle. */
 
-import { ClusterError, errorOf, notify, warn } from './errors.js';
-import { type Http, RefusedError } from './http.js';
-import { markLargeNumbers } from './integers.js';
-import { type LogLine, logsOf } from './logs.js';
-import type { JobCondition } from './notices.js';
-import { type Order, type Outcome, follow, outcomeOf } from './results.js';
-import { jsonBody, storeFile } from './storage.js';
-import { decode } from './values.js';
-import { Backoff, sleep } from './waiting.js';
+import { ClusterError, errorOf, notify, warn } from './errors.ts';
+import { type Http, RefusedError } from './http.ts';
+import { markLargeNumbers } from './integers.ts';
+import { type LogLine, logsOf } from './logs.ts';
+import type { JobCondition } from './notices.ts';
+import { type Order, type Outcome, follow, outcomeOf } from './results.ts';
+import { jsonBody, storeFile } from './storage.ts';
+import { decode } from './values.ts';
+import { Backoff, sleep } from './waiting.ts';
 
 /** The reducer that combines the shards' values: an object, or a shorthand such as `sum:hits,samples`, `top:x,10` or `first`. */
 export type Reducer =
@@ -185,13 +185,12 @@ export async function withFiles<T>(
 
 /** A job on the server. `Value` is the return type of its program, or that of its reducer. */
 export class Job<Value = unknown> {
+  /** The job's id. */
+  readonly id: string;
   readonly #http: Http;
 
-  constructor(
-    http: Http,
-    /** The job's id. */
-    readonly id: string,
-  ) {
+  constructor(http: Http, id: string) {
+    this.id = id;
     this.#http = http;
   }
 

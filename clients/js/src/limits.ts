@@ -1,7 +1,7 @@
 /** Refuses what the server or the devices are certain to refuse, before it is read or uploaded. */
 
-import { ClusterError } from './errors.js';
-import type { Http } from './http.js';
+import { ClusterError } from './errors.ts';
+import type { Http } from './http.ts';
 
 /** Input up to this size is sent sooner than the server is asked for its limits. */
 const QUICKLY_SENT_BYTES = 16 << 20;
@@ -35,8 +35,7 @@ const grouped = (number: number): string => number.toLocaleString('en');
 
 /** Throws if this engine does not know the time zone, and names the nearest that it knows. */
 export function checkTimeZone(timeZone: string | undefined): void {
-  // Recent browsers take an offset, but Node 20 does not.
-  if (timeZone === undefined || /^[+-]([01]\d|2[0-3])(:?[0-5]\d)?$/.test(timeZone)) return;
+  if (timeZone === undefined) return;
   try {
     new Intl.DateTimeFormat('en', { timeZone }).format(0);
   } catch {

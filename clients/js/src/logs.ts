@@ -1,8 +1,8 @@
 /** The lines that a job's shards have printed. */
 
-import { ClusterError } from './errors.js';
-import type { Http } from './http.js';
-import { Backoff, sleep } from './waiting.js';
+import { ClusterError } from './errors.ts';
+import type { Http } from './http.ts';
+import { Backoff, sleep } from './waiting.ts';
 
 /** A line of console output. It comes from an untrusted device, and may contain control characters. */
 export interface LogLine {

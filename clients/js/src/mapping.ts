@@ -6,13 +6,13 @@
  * items is submitted whole, so that the devices stay busy while the client is away.
  */
 
-import { ChunkResults } from './chunk-results.js';
-import type { Http } from './http.js';
-import { type Item, itemOf, partsOf } from './items.js';
-import type { Draft } from './programs.js';
-import type { NextStream } from './seeds.js';
-import type { Session } from './session.js';
-import { LinkedAbort, sleep, throwIfAborted, unlessAborted } from './waiting.js';
+import { ChunkResults } from './chunk-results.ts';
+import type { Http } from './http.ts';
+import { type Item, itemOf, partsOf } from './items.ts';
+import type { Draft } from './programs.ts';
+import type { NextStream } from './seeds.ts';
+import type { Session } from './session.ts';
+import { LinkedAbort, sleep, throwIfAborted, unlessAborted } from './waiting.ts';
 
 /** The number of chunks that are submitted ahead of the one being read. */
 const MAX_AHEAD = 2;

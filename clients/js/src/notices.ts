@@ -1,7 +1,7 @@
 /** Warnings about why a client waits. */
 
-import { warn } from './errors.js';
-import { backgroundTimeout } from './platform.js';
+import { warn } from './errors.ts';
+import { backgroundTimeout } from './platform.ts';
 
 /** Shorter waits are normal, and get no warning. */
 const DELAY_MS = 2_000;

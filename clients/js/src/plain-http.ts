@@ -1,6 +1,6 @@
 /** The rule that a key crosses the public internet only over HTTPS, as in the `cluster` command. */
 
-import { ClusterError } from './errors.js';
+import { ClusterError } from './errors.ts';
 
 const PRIVATE_IPV4 = /^(?:0\.0\.0\.0$|(?:10|127|169\.254|192\.168|172\.(?:1[6-9]|2\d|3[01])|100\.(?:6[4-9]|[7-9]\d|1[01]\d|12[0-7]))\.)/;
 const PRIVATE_IPV6 = /^(?:::1?$|f[cd]\w\w:|fe[89ab]\w:)/;

@@ -82,9 +82,8 @@ export async function openFile(path: string | URL): Promise<Blob> {
     // `Response.blob()` can fail in Chromium if the disk has less than 4 GB free.
     return new Blob([await response.arrayBuffer()], { type: response.headers.get('content-type') ?? '' });
   }
-  // A variable hides the module from bundlers, which would fail on it when they build for browsers.
-  const name = 'node:fs';
-  const fs = (await import(/* @vite-ignore */ /* webpackIgnore: true */ name)) as typeof import('node:fs');
+  // Bundlers would fail on an import when they build for browsers.
+  const fs = process.getBuiltinModule('fs');
   try {
     // `openAsBlob` accepts a directory, and only reading it fails.
     if ((await fs.promises.stat(path)).isDirectory()) throw new Error('it is a directory');

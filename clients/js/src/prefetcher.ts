@@ -6,10 +6,10 @@
  * memory instead, and the job is paused when they take too much of it.
  */
 
-import { Downloads } from './downloads.js';
-import type { Http } from './http.js';
-import { type Outcome, type Row, outcomeOf } from './results.js';
-import type { CallJob } from './session.js';
+import { Downloads } from './downloads.ts';
+import type { Http } from './http.ts';
+import { type Outcome, type Row, outcomeOf } from './results.ts';
+import type { CallJob } from './session.ts';
 
 /** A job that is not yet being read is paused at this many results with files, so that it leaves quota for earlier jobs. */
 const MAX_EARLY_FILE_ROWS = 8;

@@ -2,13 +2,13 @@
  * Builds submissions from programs and functions. Small parts are inline, and large ones are uploaded as files first.
  */
 
-import { type Source, type Uses, sourceOf } from './functions.js';
-import type { Http } from './http.js';
-import type { JobOptions, Reducer, Submission } from './jobs.js';
-import { checkProgramSize, checkSize } from './limits.js';
-import { openFile } from './platform.js';
-import { storeAll } from './storage.js';
-import { encode } from './values.js';
+import { type Source, type Uses, sourceOf } from './functions.ts';
+import type { Http } from './http.ts';
+import type { JobOptions, Reducer, Submission } from './jobs.ts';
+import { checkProgramSize, checkSize } from './limits.ts';
+import { openFile } from './platform.ts';
+import { storeAll } from './storage.ts';
+import { encode } from './values.ts';
 
 type Bytes = Uint8Array<ArrayBuffer>;
 

@@ -1,10 +1,10 @@
 /** Programs with imports, and TypeScript. `cluster bundle` prepares them, so they run as they do from the command line. */
 
-import type { Requirements } from './jobs.js';
-import { openFile, serverOfPage, variable } from './platform.js';
-import { type Files, bytesOf, isPath } from './programs.js';
-import { encode } from './values.js';
-import { throwIfAborted } from './waiting.js';
+import type { Requirements } from './jobs.ts';
+import { openFile, serverOfPage, variable } from './platform.ts';
+import { type Files, bytesOf, isPath } from './programs.ts';
+import { encode } from './values.ts';
+import { throwIfAborted } from './waiting.ts';
 
 const TYPESCRIPT = /\.[cm]?ts$/i;
 const JAVASCRIPT = /\.[cm]?js$/i;
@@ -43,12 +43,9 @@ export async function bundled<Given extends Options>(
   dataset: string | undefined,
   server: Record<string, string>,
 ): Promise<[string | URL, Given]> {
-  const [fs, os, path, url] = await Promise.all([
-    builtin<typeof import('node:fs/promises')>('fs/promises'),
-    builtin<typeof import('node:os')>('os'),
-    builtin<typeof import('node:path')>('path'),
-    builtin<typeof import('node:url')>('url'),
-  ]);
+  // Bundlers would fail on imports when they build for browsers.
+  const [fs, os] = [process.getBuiltinModule('fs/promises'), process.getBuiltinModule('os')];
+  const [path, url] = [process.getBuiltinModule('path'), process.getBuiltinModule('url')];
   const entry = program instanceof URL ? url.fileURLToPath(program) : program;
   const given = dataset === undefined ? options : { ...options, items: dataset };
   const directory = await fs.mkdtemp(path.join(os.tmpdir(), 'cluster-bundle-'));
@@ -82,7 +79,7 @@ export async function bundled<Given extends Options>(
 
 /** Resolves with `undefined` if the command is missing, too old, or another program of that name, such as Graphviz's. */
 async function runCommand(args: string[], server: Record<string, string>, signal?: AbortSignal): Promise<Bundle | undefined> {
-  const { execFile } = await builtin<typeof import('node:child_process')>('child_process');
+  const { execFile } = process.getBuiltinModule('child_process');
   const run = (given: string[], variables: object): Promise<{ error: Error | null; stdout: string; stderr: string }> =>
     new Promise((resolve) => {
       const options = { env: { ...process.env, ...variables }, maxBuffer: 64 << 20, ...(signal === undefined ? {} : { signal }) };
@@ -98,9 +95,4 @@ async function runCommand(args: string[], server: Record<string, string>, signal
   if (error !== null) throw new Error(stderr.trim() || error.message);
   process.stderr.write(stderr);
   return JSON.parse(stdout) as Bundle;
-}
-
-/** The name is computed, so that bundlers do not look for it when they build for browsers. */
-async function builtin<Module>(name: string): Promise<Module> {
-  return (await import(/* @vite-ignore */ /* webpackIgnore: true */ `node:${name}`)) as Module;
 }

@@ -3,8 +3,8 @@
  * or at exit.
  */
 
-import type { Http } from './http.js';
-import { backgroundTimeout, beforeExit } from './platform.js';
+import type { Http } from './http.ts';
+import { backgroundTimeout, beforeExit } from './platform.ts';
 
 const DELAY_MS = 1_000;
 const REQUEST_LIMIT_MS = 2_000;

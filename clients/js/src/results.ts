@@ -1,10 +1,10 @@
 /** The results of a job's items or shards, as a stream. */
 
-import { BadResultError, Downloads } from './downloads.js';
-import { ClusterError, type ItemError } from './errors.js';
-import type { Http } from './http.js';
-import { decode } from './values.js';
-import { Backoff, sleep } from './waiting.js';
+import { BadResultError, Downloads } from './downloads.ts';
+import { ClusterError, type ItemError } from './errors.ts';
+import type { Http } from './http.ts';
+import { decode } from './values.ts';
+import { Backoff, sleep } from './waiting.ts';
 
 /** The value or error of an item or shard. For a generator, `value` and `rows` both have the yielded values. */
 export type Outcome<Value> =

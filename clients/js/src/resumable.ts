@@ -1,8 +1,8 @@
 /** Uploads that continue after a broken or stalled connection. The repository's `docs/API.md` has the protocol. */
 
-import { ClusterError } from './errors.js';
-import { type Http, type Request, randomId } from './http.js';
-import { Backoff, LinkedAbort, sleep, throwIfAborted } from './waiting.js';
+import { ClusterError } from './errors.ts';
+import { type Http, type Request, randomId } from './http.ts';
+import { Backoff, LinkedAbort, sleep, throwIfAborted } from './waiting.ts';
 
 /** A body up to this size is sent again after a failure, and no piece is made smaller. */
 const MIN_PIECE_BYTES = 256 << 10;

@@ -1,8 +1,8 @@
 /** Reports a script's calls to the server, which shows them in the dashboard, and learns of its cancellation. */
 
-import { ClusterError, type ItemError } from './errors.js';
-import { type Http, randomId } from './http.js';
-import { backgroundTimeout, scriptName, untilExit } from './platform.js';
+import { ClusterError, type ItemError } from './errors.ts';
+import { type Http, randomId } from './http.ts';
+import { backgroundTimeout, scriptName, untilExit } from './platform.ts';
 
 const INTERVAL_MS = 1_000;
 /** An unchanged report is repeated this often while calls are open, to show that the script is alive. */

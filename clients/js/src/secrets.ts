@@ -5,7 +5,7 @@
  * datasets and options all pass the same check.
  */
 
-import { commandLine, environment } from './platform.js';
+import { commandLine, environment } from './platform.ts';
 
 type Bytes = Uint8Array<ArrayBuffer>;
 
@@ -137,10 +137,10 @@ function textForms(value: string): string[] {
  * digits that also depend on neighbouring bytes.
  */
 function base64Forms(value: string): string[] {
-  const binary = Array.from(encoder.encode(value), (byte) => String.fromCharCode(byte)).join('');
-  return [0, 1, 2].map((offset) =>
-    btoa('\0'.repeat(offset) + binary).slice(Math.ceil((offset * 4) / 3), Math.floor(((offset + binary.length) * 4) / 3)),
-  );
+  return [0, 1, 2].map((offset) => {
+    const bytes = encoder.encode('\0'.repeat(offset) + value);
+    return bytes.toBase64().slice(Math.ceil((offset * 4) / 3), Math.floor((bytes.length * 4) / 3));
+  });
 }
 
 /** Selects the values whose names suggest a secret, and the passwords in URLs. */

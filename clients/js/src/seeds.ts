@@ -6,7 +6,7 @@
  * they are split into jobs.
  */
 
-import type { JobOptions } from './jobs.js';
+import type { JobOptions } from './jobs.ts';
 
 /**
  * The number of low bits in the id of a random number stream that hold a function call's index. The higher bits

@@ -5,17 +5,17 @@
  * of an earlier one. The last `seq` of each job makes every result arrive once, across takeovers and reconnections.
  */
 
-import { ClusterError, notify } from './errors.js';
-import { type Ending, type Frame, framesOf } from './frames.js';
-import { type Http, RefusedError, randomId } from './http.js';
-import { markLargeNumbers } from './integers.js';
-import { Job, type Submission, withFiles } from './jobs.js';
-import { Receipts } from './receipts.js';
-import { Releases, URGENT_BYTES } from './releases.js';
-import type { Row } from './results.js';
-import { type JobCounter, Script } from './script.js';
-import { jsonBody } from './storage.js';
-import { Backoff, sleep, throwIfAborted, unlessAborted } from './waiting.js';
+import { ClusterError, notify } from './errors.ts';
+import { type Ending, type Frame, framesOf } from './frames.ts';
+import { type Http, RefusedError, randomId } from './http.ts';
+import { markLargeNumbers } from './integers.ts';
+import { Job, type Submission, withFiles } from './jobs.ts';
+import { Receipts } from './receipts.ts';
+import { Releases, URGENT_BYTES } from './releases.ts';
+import type { Row } from './results.ts';
+import { type JobCounter, Script } from './script.ts';
+import { jsonBody } from './storage.ts';
+import { Backoff, sleep, throwIfAborted, unlessAborted } from './waiting.ts';
 
 /** Browsers allow six connections per host. More streams are opened only when all are full. */
 const MAX_STREAMS = 4;

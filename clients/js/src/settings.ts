@@ -1,6 +1,6 @@
 /** Discovery of the server's address and API key: from arguments, the environment, `cluster login`, or `cluster up`. */
 
-import { serverOfPage, variable } from './platform.js';
+import { serverOfPage, variable } from './platform.ts';
 
 const DEFAULT_ADDRESS = 'http://127.0.0.1:8080';
 
@@ -102,7 +102,7 @@ function parsed(text = ''): Account | undefined {
   }
 }
 
-/** Reads a file of the CLI. Returns nothing in browsers, in Node.js before 20.16, and in Deno without permissions. */
+/** Reads a file of the CLI. Returns nothing in browsers, and in Deno without permissions. */
 function read({ name, windows, linux }: UserFile): { path: string; text: string } | undefined {
   // Unlike an import, this is synchronous, and bundlers leave it alone.
   const { process } = globalThis as { process?: Partial<NodeJS.Process> };

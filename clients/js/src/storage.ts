@@ -6,9 +6,9 @@
  * those that have already arrived.
  */
 
-import { ClusterError } from './errors.js';
-import type { Http, Request } from './http.js';
-import { sendFile } from './resumable.js';
+import { ClusterError } from './errors.ts';
+import type { Http, Request } from './http.ts';
+import { sendFile } from './resumable.ts';
 
 type Bytes = Uint8Array<ArrayBuffer>;
 
@@ -134,8 +134,7 @@ async function isStored(http: Http, path: string, signal?: AbortSignal): Promise
 export async function hashOf(bytes: Bytes): Promise<string | null> {
   const { subtle } = crypto as { subtle?: SubtleCrypto };
   if (subtle === undefined) return null;
-  const digest = new Uint8Array(await subtle.digest('SHA-256', bytes));
-  return Array.from(digest, (byte) => byte.toString(16).padStart(2, '0')).join('');
+  return new Uint8Array(await subtle.digest('SHA-256', bytes)).toHex();
 }
 
 async function gzipped(bytes: Bytes): Promise<Bytes> {

@@ -4,12 +4,10 @@
  * Dates become ISO text, sets sorted lists, maps objects. Any other value without a JSON form is rejected with its path.
  */
 
-import { markLargeNumbers, quoteLongIntegers } from './integers.js';
+import { markLargeNumbers, quoteLongIntegers } from './integers.ts';
 
 /** The nesting limit of servers and devices. */
 const MAX_DEPTH = 100;
-/** A number of arguments that every engine accepts in one call. */
-const CHUNK = 32_768;
 
 /** Returns a replacement for the base64 form of `bytes`, or `undefined`. `source` is the object that holds them. */
 export type Attach = (bytes: Uint8Array, source: object) => object | undefined;
@@ -36,24 +34,11 @@ function revived(_name: string, value: unknown): unknown {
   const base64 = (value as { $bytes?: unknown } | null)?.$bytes;
   if (typeof base64 !== 'string') return value;
   try {
-    return bytesOf(base64);
+    return Uint8Array.fromBase64(base64);
   } catch {
     // An object with invalid base64 is left as it is.
     return value;
   }
-}
-
-function bytesOf(base64: string): Uint8Array {
-  const text = atob(base64);
-  const bytes = new Uint8Array(text.length);
-  for (let i = 0; i < text.length; i += 1) bytes[i] = text.charCodeAt(i);
-  return bytes;
-}
-
-function base64Of(bytes: Uint8Array): string {
-  let text = '';
-  for (let at = 0; at < bytes.length; at += CHUNK) text += String.fromCharCode(...bytes.subarray(at, at + CHUNK));
-  return btoa(text);
 }
 
 class Writer {
@@ -128,7 +113,7 @@ class Writer {
   }
 
   #shapeOfBytes(bytes: Uint8Array, source: object): object {
-    return { $bytes: this.#attach?.(bytes, source) ?? base64Of(bytes) };
+    return { $bytes: this.#attach?.(bytes, source) ?? bytes.toBase64() };
   }
 
   #shapeOfMap(map: ReadonlyMap<unknown, unknown>, name: string): object {

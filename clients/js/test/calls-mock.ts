@@ -4,8 +4,8 @@ import type { ServerResponse } from 'node:http';
 import type { TestContext } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 
-import { Cluster } from '../src/index.js';
-import { type Responder, type MockRequest, json, mock } from './mock.js';
+import { Cluster } from '../src/index.ts';
+import { type Responder, type MockRequest, json, mock } from './mock.ts';
 
 type Submitted = Readonly<Record<string, unknown>> & { readonly items: unknown[] };
 

@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { mkdtempDisposable, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 
-import { Cluster, RemoteError, RemoteStack } from '../src/index.js';
-import { api, real } from './real.js';
+import { Cluster, RemoteError, RemoteStack } from '../src/index.ts';
+import { api, real } from './real.ts';
 
 async function all<T>(results: AsyncIterable<T>): Promise<T[]> {
   const list: T[] = [];
@@ -82,12 +82,11 @@ void test('errors come back as their own class, with the stack of the device as 
   assert.ok(own instanceof RemoteError && own.type === 'OwnError' && own.message === 'OwnError: mine');
 });
 
-void test('a program runs once, in shards, or for each item', real, async (t) => {
-  const directory = await mkdtemp(join(tmpdir(), 'cluster-client-'));
-  t.after(() => rm(directory, { recursive: true }));
-  const file = join(directory, 'my count.js');
+void test('a program runs once, in shards, or for each item', real, async () => {
+  await using directory = await mkdtempDisposable(join(tmpdir(), 'cluster-client-'));
+  const file = join(directory.path, 'my count.js');
   await writeFile(file, 'const { offset, units } = __BRAIN__; return { hits: offset + units, samples: units };');
-  await writeFile(join(directory, 'rows.csv'), 'zip;price\n01234;1,5\n04109;2,5\n');
+  await writeFile(join(directory.path, 'rows.csv'), 'zip;price\n01234;1,5\n04109;2,5\n');
   const cluster = new Cluster();
 
   assert.equal(await cluster.run('return args.n ** 2', { args: { n: 12 } }).result(), 144);
@@ -99,7 +98,7 @@ void test('a program runs once, in shards, or for each item', real, async (t) =>
   assert.deepEqual([status.status, status.task.name, status.task.shards?.completed], ['done', 'my count.js', 4]);
 
   const rows = cluster.run('export default ({ zip, price }, { args }) => zip + price * args.by;', {
-    items: join(directory, 'rows.csv'), args: { by: 2 },
+    items: join(directory.path, 'rows.csv'), args: { by: 2 },
   });
   assert.deepEqual(await rows.result(), ['012343', '041095']);
   const known = cluster.job<string[]>((await rows).id);

@@ -3,8 +3,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
-import { Cluster } from '../src/index.js';
-import { api, real } from './real.js';
+import { Cluster } from '../src/index.ts';
+import { api, real } from './real.ts';
 
 void test('a script is one row that names its exceptions, and can be cancelled', real, async () => {
   const cluster = new Cluster();

@@ -3,11 +3,11 @@ import { createHash } from 'node:crypto';
 import type { ServerResponse } from 'node:http';
 import { type TestContext, test } from 'node:test';
 
-import type { ClusterError } from '../src/errors.js';
-import { Http } from '../src/http.js';
-import { WaitNotices } from '../src/notices.js';
-import { broken, echo, end, first, row, until } from './calls-mock.js';
-import { json } from './mock.js';
+import type { ClusterError } from '../src/errors.ts';
+import { Http } from '../src/http.ts';
+import { WaitNotices } from '../src/notices.ts';
+import { broken, echo, end, first, row, until } from './calls-mock.ts';
+import { json } from './mock.ts';
 
 const same = <T>(value: T): T => value;
 const sha256 = (content: string): string => createHash('sha256').update(content).digest('hex');

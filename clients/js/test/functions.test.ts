@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
-import { callableOf, sourceOf } from '../src/functions.js';
+import { callableOf, sourceOf } from '../src/functions.ts';
 
 type Program = (item: unknown, job: object) => unknown;
 

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
-import { Cluster, type ClusterOptions } from '../src/index.js';
-import { json, mock } from './mock.js';
+import { Cluster, type ClusterOptions } from '../src/index.ts';
+import { json, mock } from './mock.ts';
 
 const key = 'key';
 

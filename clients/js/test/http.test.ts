@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
-import { ClusterError } from '../src/errors.js';
-import { Http } from '../src/http.js';
-import { json, mock } from './mock.js';
+import { ClusterError } from '../src/errors.ts';
+import { Http } from '../src/http.ts';
+import { json, mock } from './mock.ts';
 
 void test('transient errors are retried with the same Idempotency-Key', async (t) => {
   const refusals = [429, 503, 502, 409];

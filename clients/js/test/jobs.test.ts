@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
-import { type Call, Cluster, type ClusterError } from '../src/index.js';
-import { broken, echo, end, first, row, until } from './calls-mock.js';
+import { type Call, Cluster, type ClusterError } from '../src/index.ts';
+import { broken, echo, end, first, row, until } from './calls-mock.ts';
 
 void test('a cut stream resumes without repeating results', async (t) => {
   const { cluster, requests } = await broken(t, ({ id, items, after }, response) => {

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
-import { Cluster } from '../src/index.js';
-import { CONFIG, json, mock } from './mock.js';
+import { Cluster } from '../src/index.ts';
+import { CONFIG, json, mock } from './mock.ts';
 
 void test('what is certain to be refused is not uploaded', async (t) => {
   const server = await mock(t, (_, response) => response.end(), 0, { ...CONFIG, maxFileBytes: 17e6, maxStorageBytes: 18e6 });

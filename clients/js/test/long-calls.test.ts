@@ -3,9 +3,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
-import { Cluster, type RunningJob } from '../src/index.js';
-import { json, mock } from './mock.js';
-import { real } from './real.js';
+import { Cluster, type RunningJob } from '../src/index.ts';
+import { json, mock } from './mock.ts';
+import { real } from './real.ts';
 
 async function all<Item>(items: AsyncIterable<Item>): Promise<Item[]> {
   const list: Item[] = [];

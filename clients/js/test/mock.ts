@@ -5,7 +5,7 @@ import type { AddressInfo } from 'node:net';
 import type { TestContext } from 'node:test';
 import { gunzipSync } from 'node:zlib';
 
-import { API_REVISION } from '../src/http.js';
+import { API_REVISION } from '../src/http.ts';
 
 export interface MockRequest {
   readonly method: string;

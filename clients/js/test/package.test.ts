@@ -1,17 +1,17 @@
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
-import { mkdir, mkdtemp, readFile, readdir, rm, symlink, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtempDisposable, readFile, readdir, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { promisify } from 'node:util';
 
-const root = join(import.meta.dirname, '../..');
+const root = join(import.meta.dirname, '..');
 const run = promisify(execFile);
 
-void test('the package can be packed, installed, imported and type-checked', async (t) => {
-  const directory = await mkdtemp(join(tmpdir(), 'cluster-client-'));
-  t.after(() => rm(directory, { recursive: true }));
+void test('the package can be packed, installed, imported and type-checked', async () => {
+  await using temporary = await mkdtempDisposable(join(tmpdir(), 'cluster-client-'));
+  const directory = temporary.path;
   const packed = await run('npm', ['pack', '--json', '--ignore-scripts', '--pack-destination', directory], { cwd: root });
   const name = /"filename": "(.*?)"/.exec(packed.stdout)?.[1] ?? '';
   await writeFile(join(directory, 'package.json'), '{ "type": "module", "private": true }');
@@ -26,7 +26,7 @@ void test('the package can be packed, installed, imported and type-checked', asy
   await mkdir(join(directory, 'node_modules/@types'));
   await symlink(join(root, 'node_modules/@types/node'), join(directory, 'node_modules/@types/node'));
   const options = ['--strict', '--target', 'es2022', '--module', 'nodenext', '--types', 'node', '--skipDefaultLibCheck'];
-  await run(process.execPath, [join(root, 'node_modules/typescript/bin/tsc'), ...options, 'use.ts'], { cwd: directory });
+  await run(process.execPath, [join(root, 'node_modules/@typescript/native/bin/tsc'), ...options, 'use.ts'], { cwd: directory });
   assert.equal((await run(process.execPath, ['use.js'], { cwd: directory })).stdout, 'AbortError\n');
 });
 

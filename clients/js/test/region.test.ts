@@ -5,7 +5,7 @@ import { test } from 'node:test';
 /** Returns the zone and the locale that a job gets in a process with these variables. */
 function sent(variables: Record<string, string>): string {
   const script = `
-    const { Draft } = await import(${JSON.stringify(new URL('../src/programs.js', import.meta.url).href)});
+    const { Draft } = await import(${JSON.stringify(new URL('../src/programs.ts', import.meta.url).href)});
     const { timeZone, locale } = new Draft({ secrets: { allow() {} } }, {}).with({}).fields;
     console.log(timeZone, locale);`;
   const env = { ...process.env, TZ: 'Europe/Berlin', LC_ALL: 'de_DE.UTF-8', ...variables };

@@ -2,10 +2,10 @@ import assert from 'node:assert/strict';
 import { createHash, randomBytes } from 'node:crypto';
 import { test } from 'node:test';
 
-import { Downloads } from '../src/downloads.js';
-import { Http } from '../src/http.js';
-import { sendFile } from '../src/resumable.js';
-import { json, mock } from './mock.js';
+import { Downloads } from '../src/downloads.ts';
+import { Http } from '../src/http.ts';
+import { sendFile } from '../src/resumable.ts';
+import { json, mock } from './mock.ts';
 
 const text = randomBytes(1_000_000).toString('hex');
 const hash = createHash('sha256').update(text).digest('hex');

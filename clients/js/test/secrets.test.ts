@@ -3,10 +3,10 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 
-import { Cluster, type ClusterOptions } from '../src/index.js';
-import { SecretSearch } from '../src/secrets.js';
-import { type Results, broken, echo, first } from './calls-mock.js';
-import { type MockRequest, json } from './mock.js';
+import { Cluster, type ClusterOptions } from '../src/index.ts';
+import { SecretSearch } from '../src/secrets.ts';
+import { type Results, broken, echo, first } from './calls-mock.ts';
+import { type MockRequest, json } from './mock.ts';
 
 const KEY = 'made-up-key-5f1c9a7e3b2d4c6a';
 const HAS_KEY = { name: 'TypeError', message: /^Your API key is in the code or data/ };

@@ -4,9 +4,9 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 
-import { Cluster } from '../src/index.js';
-import { first } from './calls-mock.js';
-import { real } from './real.js';
+import { Cluster } from '../src/index.ts';
+import { first } from './calls-mock.ts';
+import { real } from './real.ts';
 
 const draw = (): number => Math.random();
 const zeros = (count: number): number[] => new Array<number>(count).fill(0);

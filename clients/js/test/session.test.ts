@@ -6,10 +6,10 @@ import { Readable } from 'node:stream';
 import { test } from 'node:test';
 import { promisify } from 'node:util';
 
-import { framesOf } from '../src/frames.js';
-import { Cluster } from '../src/index.js';
-import { type Results, broken, echo, end, first, row, until } from './calls-mock.js';
-import { json } from './mock.js';
+import { framesOf } from '../src/frames.ts';
+import { Cluster } from '../src/index.ts';
+import { type Results, broken, echo, end, first, row, until } from './calls-mock.ts';
+import { json } from './mock.ts';
 
 const same = <T>(value: T): T => value;
 const sha256 = (content: string | Uint8Array): string => createHash('sha256').update(content).digest('hex');
@@ -34,7 +34,7 @@ void test('each call is one request, which also releases earlier jobs', async (t
 
 void test('jobs are released at exit, except the first of a map', async (t) => {
   const { address, requests } = await broken(t, echo);
-  const program = `import { Cluster } from '${new URL('../src/index.js', import.meta.url).href}';
+  const program = `import { Cluster } from '${new URL('../src/index.ts', import.meta.url).href}';
     const cluster = new Cluster('${address}', { key: 'key' });
     for (const n of [1, 2]) for await (const _ of cluster.map((x) => x, [n]));`;
   await promisify(execFile)(process.execPath, ['--input-type=module', '--eval', program]);

@@ -5,8 +5,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, test } from 'node:test';
 
-import { checkEncryption, mayBePublic } from '../src/plain-http.js';
-import { account, allowsPlainHttp } from '../src/settings.js';
+import { checkEncryption, mayBePublic } from '../src/plain-http.ts';
+import { account, allowsPlainHttp } from '../src/settings.ts';
 
 const LOCAL = { host: 'http://127.0.0.1:4321', key: 'local' };
 const LOGIN = { host: 'https://kept.example', key: 'kept' };

@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { inspect } from 'node:util';
 
-import { errorOf } from '../src/errors.js';
-import { decode } from '../src/values.js';
+import { errorOf } from '../src/errors.ts';
+import { decode } from '../src/values.ts';
 
 void test('invalid base64 stays a plain object', () => {
   assert.deepEqual(decode('[{"$bytes":"A"},{"$bytes":"AA=="}]'), [{ $bytes: 'A' }, Uint8Array.of(0)]);

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
-import { decode, encode } from '../src/values.js';
+import { decode, encode } from '../src/values.ts';
 
 const written = async (value: unknown): Promise<unknown> => JSON.parse(await encode(value, 'it'));
 

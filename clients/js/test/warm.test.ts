@@ -4,9 +4,9 @@ import assert from 'node:assert/strict';
 import { randomBytes, randomUUID } from 'node:crypto';
 import { test } from 'node:test';
 
-import { Cluster } from '../src/index.js';
-import { first, until } from './calls-mock.js';
-import { api, real } from './real.js';
+import { Cluster } from '../src/index.ts';
+import { first, until } from './calls-mock.ts';
+import { api, real } from './real.ts';
 
 /** Programs that add `args.mark` to a list in the executor, and return the list. */
 const MARKING = {

@@ -13,7 +13,7 @@ pub(super) fn pack(staging: &Staging<'_>) -> Result<()> {
     let client = clients::directory("js");
     tools::ensure_node_modules(&client)?;
     let mut tsc = Command::new("node");
-    tsc.arg("node_modules/typescript/bin/tsc")
+    tsc.arg("node_modules/@typescript/native/bin/tsc")
         .args(["--project", "tsconfig.build.json", "--outDir"])
         .arg(staging.files.join("dist"));
     tools::run(tsc.current_dir(&client))?;
