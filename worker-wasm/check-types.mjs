@@ -3,11 +3,13 @@
 //
 // The scripts of a language are concatenated into one scope, so each directory is a program of its own. It also has
 // the `.d.ts` files of its parent, for names that several runtimes are given. The trampoline's modules are one program.
+import { globSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import ts from 'typescript';
+import { API, ModuleKind, ModuleResolutionKind, ScriptTarget, formatDiagnostics } from 'typescript/sync';
 
 const worker = import.meta.dirname;
 const root = dirname(worker);
+using compiler = new API({ cwd: root });
 
 // Top-level `return` and `await`: a runtime's script is the body of an async function.
 const FUNCTION_BODY_ERRORS = [1108, 1375, 1431];
@@ -20,27 +22,26 @@ const UNTYPED_VARIABLE_USE = 7005;
  * @param {string[]} types
  */
 function errorsIn(files, lib, types) {
-  const checked = files.filter((file) => /^\/\/ @ts-check/m.test(ts.sys.readFile(file) ?? ''));
+  const checked = files.filter((file) => /^\/\/ @ts-check/m.test(readFileSync(file, 'utf8')));
   if (checked.length === 0) return [];
-  const program = ts.createProgram(files, {
+  using program = compiler.createProgram(files, {
     allowJs: true,
     strict: true,
     noEmit: true,
-    target: ts.ScriptTarget.ES2023,
-    module: ts.ModuleKind.ESNext,
-    moduleResolution: ts.ModuleResolutionKind.Bundler,
-    lib: ['es2024', ...lib].map((name) => `lib.${name}.d.ts`),
+    target: ScriptTarget.ESNext,
+    module: ModuleKind.ESNext,
+    moduleResolution: ModuleResolutionKind.Bundler,
+    lib: lib.map((name) => `lib.${name}.d.ts`),
     types,
     typeRoots: [join(worker, 'node_modules/@types')],
     paths: { '{{sibling:*}}': [join(worker, 'pages/*')], '{{later:*}}': [join(worker, 'pages/*')] },
   });
-  return checked
-    .map((file) => program.getSourceFile(file))
-    .flatMap((source) => [...program.getSyntacticDiagnostics(source), ...program.getSemanticDiagnostics(source)])
+  return [...program.getSyntacticDiagnostics(checked), ...program.getSemanticDiagnostics(checked)]
     .filter(({ code }) => code !== UNTYPED_VARIABLE_USE && !FUNCTION_BODY_ERRORS.includes(code));
 }
 
-const sources = ts.sys.readDirectory(root, ['.js', '.mjs', '.d.ts'], ['**/node_modules'], ['worker-wasm', 'dev', 'crates/cli', 'clients/python/src']);
+const sources = globSync('{worker-wasm,dev,crates/cli,clients/python/src}/**/*.{js,mjs,d.ts}', { cwd: root, exclude: ['**/node_modules'] })
+  .map((file) => join(root, file)).sort();
 const programOf = (/** @type {string} */ file) => dirname(file).replace(/(\/sandbox\/trampoline)\/.*/, '$1');
 const errors = [...new Set(sources.map(programOf))].flatMap((directory) => {
   const own = sources.filter((file) => programOf(file) === directory);
@@ -49,11 +50,10 @@ const errors = [...new Set(sources.map(programOf))].flatMap((directory) => {
   const modules = own.filter((file) => file.endsWith('.mjs'));
   const isInExecutor = /\/(trampoline|languages)(\/|$)/.test(directory.slice(root.length));
   return [
-    ...errorsIn([...scripts, ...inherited], [isInExecutor ? 'webworker' : 'dom'], []),
-    ...errorsIn(modules, ['webworker'], ['node']),
+    ...errorsIn([...scripts, ...inherited], ['es2024', isInExecutor ? 'webworker' : 'dom'], []),
+    ...errorsIn(modules, ['esnext', 'webworker'], ['node']),
   ];
 });
 
-const host = { getCanonicalFileName: String, getCurrentDirectory: () => root, getNewLine: () => '\n' };
-process.stderr.write(ts.formatDiagnostics(errors, host));
+process.stderr.write(formatDiagnostics(errors, compiler));
 process.exitCode = errors.length > 0 ? 1 : 0;

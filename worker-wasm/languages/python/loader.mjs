@@ -44,7 +44,7 @@ export function pyodideFiles(folder, interpreter) {
 /** Hides what Pyodide would adapt to. The caller must have imported `node:process` if it needs that. */
 export function hideNode() {
   Reflect.deleteProperty(globalThis, 'process');
-  // Node has one since version 21, from which Python would take the builder's language as `LANG`.
+  // Python would take the builder's language from it, as `LANG`.
   Reflect.deleteProperty(globalThis, 'navigator');
   // Most devices lack stack switching (JSPI).
   for (const name of ['Suspending', 'Suspender', 'promising']) Reflect.deleteProperty(WebAssembly, name);

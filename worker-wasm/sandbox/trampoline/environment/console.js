@@ -34,6 +34,7 @@ export function writeLine(level, values, first) {
   printLine(text);
 }
 
+/** @type {(level: string) => (...values: unknown[]) => void} */
 const writer = (level) => freeze(function () { writeLine(level, arguments, 0); });
 export const [log, info, warn, error, debug, trace] = ['log', 'info', 'warn', 'error', 'debug', 'trace'].map(writer);
 const ignored = freeze(function () {});
