@@ -6,12 +6,11 @@ import { once } from 'node:events';
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 
 import { Browser } from './browser.mjs';
 
-export const ROOT = fileURLToPath(new URL('../..', import.meta.url));
+export const ROOT = path.join(import.meta.dirname, '../..');
 export const BIN = process.env.CLUSTER_BIN_DIR ?? path.join(ROOT, 'target/debug');
 const COMMAND_TIMEOUT_MS = 600_000;
 const JOIN = `(async () => {

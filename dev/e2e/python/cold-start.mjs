@@ -4,7 +4,7 @@
 // `node dev/e2e/python/cold-start.mjs [pandas] [sklearn]` measures the first start on a device, a later one from its
 // snapshot, and one with only its bytecode, as on a small device. Each runs in a new process.
 import { execFileSync } from 'node:child_process';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempDisposableSync, readFileSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import process from 'node:process';
@@ -39,16 +39,12 @@ if (names[0] === '--measure') {
   console.log(await measure(names[1], names[2], names[3] === 'from bytecode'));
   process.exit(0);
 }
-const directory = mkdtempSync(join(tmpdir(), 'cold-start-'));
-try {
-  for (const name of names.length > 0 ? names : Object.keys(PACKAGES)) {
-    const cacheFile = join(directory, name);
-    writeFileSync(cacheFile, serialize(newDevice()));
-    for (const start of ['first ever', 'from a snapshot', 'from bytecode']) {
-      const result = execFileSync(process.execPath, [import.meta.filename, '--measure', name, cacheFile, start]);
-      console.log(`import ${name}, ${start}: ${result.toString().trim()}`);
-    }
+using directory = mkdtempDisposableSync(join(tmpdir(), 'cold-start-'));
+for (const name of names.length > 0 ? names : Object.keys(PACKAGES)) {
+  const cacheFile = join(directory.path, name);
+  writeFileSync(cacheFile, serialize(newDevice()));
+  for (const start of ['first ever', 'from a snapshot', 'from bytecode']) {
+    const result = execFileSync(process.execPath, [import.meta.filename, '--measure', name, cacheFile, start]);
+    console.log(`import ${name}, ${start}: ${result.toString().trim()}`);
   }
-} finally {
-  rmSync(directory, { recursive: true });
 }
