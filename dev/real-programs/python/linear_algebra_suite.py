@@ -24,7 +24,7 @@ from cluster_client import Cluster
 
 TESTED = ("numpy", "scipy")
 #: Later versions of Hypothesis are not pure Python.
-TOOLS = ("pytest==9.0.2", "hypothesis==6.140.0")
+TOOLS = ("pytest==9.2.0", "hypothesis==6.155.7")
 WANTED = re.compile(r"(numpy|scipy)/linalg/tests/.*|scipy/conftest\.py|numpy/_core/tests/test_einsum\.py")
 #: Patterns of the ids of tests that cannot pass, by the reason.
 NOT_APPLICABLE = {"expects `void` routines; Pyodide builds them to return `int`": r"test_cython_abi\.py"}

@@ -5,13 +5,13 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use anyhow::{Result, ensure};
+use anyhow::Result;
 use devenv::artifacts::{AXE_VERSION, axe_directory};
 
 use crate::tools;
 
 /// SHA-256 of the package of [`AXE_VERSION`], in hex.
-const PACKAGE_SHA256: &str = "e6b0ce02b84d892e2e33e403485e7f3d6c29e2be6df65daf44d89ba564139745";
+const PACKAGE_SHA256: &str = "e371a5d1ea99627ab4c1a55c4bcea983e309887f5e86d91472c28a56c84f4d5c";
 /// The files to extract from the npm package.
 const KEPT: [&str; 2] = ["package/axe.min.js", "package/LICENSE"];
 
@@ -22,10 +22,7 @@ pub(crate) fn ensure() -> Result<()> {
 }
 
 fn fetch(directory: &Path) -> Result<()> {
-    ensure!(
-        tools::ensure_npm()?,
-        "the accessibility tests need npm to fetch axe-core: install it"
-    );
+    tools::require_node()?;
     let package = format!("axe-core@{AXE_VERSION}");
     let mut npm = Command::new("npm");
     tools::run(

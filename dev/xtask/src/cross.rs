@@ -16,7 +16,7 @@ const TARGETS: [(&str, &str); 2] = [
     (WINDOWS_TARGET, "x86_64-windows-gnu"),
 ];
 /// A C compiler with the headers of both systems, for SQLite and ring.
-const ZIG: &str = "ziglang==0.15.2";
+const ZIG: &str = "ziglang==0.17.1";
 /// These builds only have to work, and optimising them would double their time.
 const RUSTFLAGS: &str = "-Copt-level=0 -Cdebuginfo=0 -Dwarnings";
 const CFLAGS: &str = "-O0 -g0";
