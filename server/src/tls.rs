@@ -63,7 +63,7 @@ pub(crate) fn open(
         return Ok(None);
     }
     let resolver = Arc::<Resolver>::default();
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = sdk::crypto_provider();
     let mut config = ServerConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()?
         .with_no_client_auth()

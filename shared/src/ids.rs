@@ -62,28 +62,40 @@ macro_rules! hex_text {
 
 byte_id!(
     /// A job, as clients know it: a version 4 UUID.
-    JobId, 16, "job id"
+    JobId,
+    16,
+    "job id"
 );
 byte_id!(
     /// A stored dataset.
-    DatasetId, 16, "dataset id"
+    DatasetId,
+    16,
+    "dataset id"
 );
 byte_id!(
     /// A worker's logical connection, which outlives a socket.
-    WorkerSessionId, 16, "session id"
+    WorkerSessionId,
+    16,
+    "session id"
 );
 byte_id!(
     /// Sixteen random bytes, used once: the ID of an assignment batch, or the challenge that ties a time
     /// response to its request.
-    Nonce, 16, "nonce"
+    Nonce,
+    16,
+    "nonce"
 );
 byte_id!(
     /// SHA-256 of a content (code or args) or of a public key.
-    Digest32, 32, "SHA-256 digest"
+    Digest32,
+    32,
+    "SHA-256 digest"
 );
 byte_id!(
     /// The jobs of one key that have the same `session`.
-    ClientSessionId, 16, "session id"
+    ClientSessionId,
+    16,
+    "session id"
 );
 hex_text!(ClientSessionId, 16, "session id");
 hex_text!(DatasetId, 16, "dataset id");
@@ -161,7 +173,7 @@ fn hex_bytes<const N: usize>(text: &str) -> Option<[u8; N]> {
         return None;
     }
     let mut bytes = [0; N];
-    for (byte, pair) in bytes.iter_mut().zip(text.as_bytes().chunks_exact(2)) {
+    for (byte, pair) in bytes.iter_mut().zip(text.as_bytes().as_chunks::<2>().0) {
         let pair = std::str::from_utf8(pair)
             .ok()
             .filter(|p| !p.starts_with('+'))?;
@@ -283,7 +295,7 @@ mod tests {
 
     #[test]
     fn byte_ids_encode_with_one_byte_length_prefix() {
-        let bytes = postcard::to_stdvec(&Nonce::from_bytes([9; 16])).unwrap();
+        let bytes = postcard::to_vec(&Nonce::from_bytes([9; 16])).unwrap();
         assert_eq!(bytes.len(), 17);
         assert_eq!(
             postcard::from_bytes::<Nonce>(&bytes).unwrap(),

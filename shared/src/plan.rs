@@ -189,9 +189,9 @@ mod tests {
 
     #[test]
     fn decoded_shardings_are_checked() {
-        let bad = postcard::to_stdvec(&(0_u64, 1_u64)).unwrap();
+        let bad = postcard::to_vec(&(0_u64, 1_u64)).unwrap();
         assert!(postcard::from_bytes::<Sharding>(&bad).is_err());
-        let good = postcard::to_stdvec(&Sharding::new(9, 2).unwrap()).unwrap();
+        let good = postcard::to_vec(&Sharding::new(9, 2).unwrap()).unwrap();
         assert_eq!(
             postcard::from_bytes::<Sharding>(&good)
                 .unwrap()

@@ -37,8 +37,8 @@ fn state(domain: &[u8], seed: u64, subject: &[u8]) -> [u32; 4] {
         .chain_update(subject)
         .finalize();
     let mut words = [0; 4];
-    for (word, bytes) in words.iter_mut().zip(digest.chunks_exact(4)) {
-        *word = u32::from_le_bytes(bytes.try_into().expect("chunks of four"));
+    for (word, bytes) in words.iter_mut().zip(digest.as_chunks().0) {
+        *word = u32::from_le_bytes(*bytes);
     }
     words
 }

@@ -121,7 +121,7 @@ pub enum WireError {
 }
 
 pub fn encode<T: Serialize>(message: &T) -> Vec<u8> {
-    postcard::to_stdvec(message).expect("messages have no unserialisable part")
+    postcard::to_vec(message).expect("messages have no unserialisable part")
 }
 
 /// Decodes one whole message of at most `max` bytes.
@@ -132,8 +132,5 @@ pub fn decode<T: DeserializeOwned>(frame: &[u8], max: usize) -> Result<T, WireEr
             max,
         });
     }
-    match postcard::take_from_bytes(frame) {
-        Ok((message, [])) => Ok(message),
-        Ok(_) | Err(_) => Err(WireError::Malformed),
-    }
+    postcard::from_bytes_exact(frame).map_err(|_| WireError::Malformed)
 }

@@ -265,7 +265,7 @@ fn public_ports() -> BTreeSet<(u16, String)> {
         let mut words = line.split_whitespace();
         let (protocol, address) = (words.next()?, words.nth(3)?);
         let is_own = address.starts_with("127.") || address.starts_with("[::1]");
-        Some((port_of(address)?, protocol.to_owned())).filter(|_| !is_own)
+        (!is_own).then_some((port_of(address)?, protocol.to_owned()))
     };
     listed.lines().filter_map(read).collect()
 }

@@ -232,9 +232,9 @@ fn parse_options(words: &[String]) -> Result<ExampleHeader> {
         words.len().is_multiple_of(2),
         "each option of its command has a value"
     );
-    for pair in words.chunks_exact(2) {
-        let value = pair[1].as_str();
-        match pair[0].as_str() {
+    for [option, value] in words.as_chunks().0 {
+        let value = value.as_str();
+        match option.as_str() {
             "--units" => drop(request.insert("units".into(), serde_json::from_str(value)?)),
             "--units-per-shard" => {
                 drop(request.insert("unitsPerShard".into(), serde_json::from_str(value)?));

@@ -322,9 +322,8 @@ impl Trust {
                 .chain_update(self.random_blocks.to_le_bytes())
                 .finalize();
             self.random_blocks += 1;
-            let random_words = digest.chunks_exact(4);
-            let random_words =
-                random_words.map(|it| u32::from_le_bytes(it.try_into().expect("chunks of four")));
+            let chunks = digest.as_chunks().0.iter().copied();
+            let random_words = chunks.map(u32::from_le_bytes);
             self.random_words.extend(random_words);
         }
         self.random_words.pop().unwrap_or_default()

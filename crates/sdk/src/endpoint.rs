@@ -8,7 +8,6 @@ use base64::engine::general_purpose::STANDARD as BASE64;
 use serde_json::Value;
 use ureq::config::Config;
 use ureq::http::Uri;
-use ureq::tls::TlsConfig;
 use ureq::unversioned::resolver::{DefaultResolver, ResolvedSocketAddrs, Resolver};
 use ureq::unversioned::transport::{Connector, DefaultConnector, NextTimeout};
 
@@ -110,7 +109,15 @@ impl Endpoint {
 }
 
 fn agent(host: &Host, options: &HttpOptions, via: Option<&Proxy>) -> ureq::Agent {
-    let mut config = Config::builder()
+    // A plain host needs a configuration too, for an HTTPS proxy.
+    let mut tls = trust::agent_tls();
+    if options.address.is_some() {
+        tls = tls.disable_verification(true);
+    } else if !host.is_plain() {
+        tls = tls.root_certs(trust::roots_for(host));
+    }
+    let config = Config::builder()
+        .tls_config(tls.build())
         .http_status_as_error(false)
         .max_redirects(0)
         .max_redirects_will_error(false)
@@ -119,15 +126,6 @@ fn agent(host: &Host, options: &HttpOptions, via: Option<&Proxy>) -> ureq::Agent
         .timeout_recv_response(Some(options.limit))
         .timeout_per_read(Some(options.limit))
         .timeout_per_write(Some(WRITE_TIMEOUT));
-    if options.address.is_some() {
-        let unchecked = TlsConfig::builder().disable_verification(true).build();
-        config = config.tls_config(unchecked);
-    } else if !host.is_plain() {
-        let trusted = TlsConfig::builder()
-            .root_certs(trust::roots_for(host))
-            .build();
-        config = config.tls_config(trusted);
-    }
     let forwards = via.filter(|proxy| proxy.forwards(host));
     if let Some(proxy) = forwards {
         let to = Target::Proxy(proxy.inner.uri().clone());

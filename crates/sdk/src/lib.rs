@@ -46,5 +46,5 @@ pub use public_url::{InvalidPublicUrl, PublicUrl};
 pub use query::quoted;
 pub use rejected_certificate::RejectedCertificate;
 pub use results::Line;
-pub use trust::{roots, tls, tls_unverified};
+pub use trust::{agent_tls, crypto_provider, roots, tls, tls_unverified};
 pub use webhook::{Webhook, WebhookError};

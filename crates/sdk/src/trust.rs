@@ -8,19 +8,27 @@ use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::{ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme};
 use rustls_platform_verifier::Verifier;
-use ureq::tls::{Certificate, RootCerts};
+use ureq::tls::{Certificate, RootCerts, TlsConfig, TlsConfigBuilder};
 use webpki::EndEntityCert;
 
 use crate::host::Host;
 
+/// Returns the cryptography of every TLS connection but those to PostgreSQL.
+#[expect(deprecated, reason = "Cargo.toml says why this is ring")]
+pub fn crypto_provider() -> Arc<CryptoProvider> {
+    Arc::new(rustls::crypto::ring::default_provider())
+}
+
 /// Returns the system's verifier; `None` if it has no CAs, as in a small container. Callers then use the bundled roots.
 fn of_machine() -> Option<Arc<Verifier>> {
     static KNOWN: OnceLock<Option<Arc<Verifier>>> = OnceLock::new();
-    let read = || {
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
-        Verifier::new(provider).ok().map(Arc::new)
-    };
+    let read = || Verifier::new(crypto_provider()).ok().map(Arc::new);
     KNOWN.get_or_init(read).clone()
+}
+
+/// Starts a TLS configuration for `ureq`, which is built without cryptography of its own.
+pub fn agent_tls() -> TlsConfigBuilder {
+    TlsConfig::builder().unversioned_rustls_crypto_provider(crypto_provider())
 }
 
 /// Returns the trusted CAs in the form that `ureq` takes.
@@ -59,7 +67,7 @@ pub(crate) fn roots_for(host: &Host) -> RootCerts {
 
 /// Returns a TLS configuration that trusts the same certificates as API calls, for callers that open their own sockets.
 pub fn tls(host: &Host) -> Result<ClientConfig, rustls::Error> {
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = crypto_provider();
     let config =
         ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions()?;
     let mut copies = RootCertStore::empty();
@@ -81,7 +89,7 @@ pub fn tls(host: &Host) -> Result<ClientConfig, rustls::Error> {
 
 /// Returns a TLS configuration that does not verify the server's certificate.
 pub fn tls_unverified() -> Result<ClientConfig, rustls::Error> {
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = crypto_provider();
     let config = ClientConfig::builder_with_provider(Arc::clone(&provider))
         .with_safe_default_protocol_versions()?
         .dangerous()

@@ -7,7 +7,6 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use serde_json::json;
 use tempfile::TempDir;
-use ureq::tls::TlsConfig;
 
 use crate::ports::free_port;
 use crate::process::OwnedProcess;
@@ -104,7 +103,7 @@ impl Pebble {
 
     /// Fetches the CA's root certificate, as PEM.
     pub fn root(&self) -> Result<String> {
-        let tls = TlsConfig::builder().disable_verification(true).build();
+        let tls = sdk::agent_tls().disable_verification(true).build();
         let config = ureq::Agent::config_builder().proxy(None).tls_config(tls);
         let url = format!("https://127.0.0.1:{}/roots/0", self.management_port);
         let response = config.build().new_agent().get(url).call()?;

@@ -80,7 +80,7 @@ impl SessionTokens {
             claims,
             expires_at_sec: now.0 / 1000 + self.lifetime_days * 86_400,
         };
-        let payload = postcard::to_stdvec(&(&stamped, stamped.claims.generation.0))
+        let payload = postcard::to_vec(&(&stamped, stamped.claims.generation.0))
             .expect("claims have no unserialisable part");
         let payload = BASE64URL.encode(payload);
         let group = stamped.claims.group.as_ref();
@@ -166,7 +166,7 @@ mod tests {
             claims: claims(),
             expires_at_sec: NOW.0,
         };
-        let payload = BASE64URL.encode(postcard::to_stdvec(&stamped).unwrap());
+        let payload = BASE64URL.encode(postcard::to_vec(&stamped).unwrap());
         let mac = mac_of(&tokens.mac, &payload, None).finalize().into_bytes();
         let token = format!("s1.{payload}.{}", BASE64URL.encode(mac));
         let expected = SessionClaims {

@@ -286,14 +286,16 @@ impl Part {
 
     /// If any attempt was preempted, those times follow the part as a list, which earlier releases ignore.
     pub(crate) fn encode(mut self) -> Vec<u8> {
-        let bytes = match self.times.preempted {
-            0 => postcard::to_extend(&self, vec![FORMAT]),
+        let mut bytes = vec![FORMAT];
+        let written = match self.times.preempted {
+            0 => postcard::to_extend(&self, &mut bytes),
             _ => {
                 let preempted: Vec<u64> = self.all_times().map(|it| it.preempted).collect();
-                postcard::to_extend(&(&self, preempted), vec![FORMAT])
+                postcard::to_extend(&(&self, preempted), &mut bytes)
             }
         };
-        bytes.expect("a part has only numbers, strings and lists")
+        written.expect("a part has only numbers, strings and lists");
+        bytes
     }
 
     /// Returns `None` for a damaged part, or one of a later release.

@@ -32,7 +32,7 @@ impl Certificate {
         let invalid = "the first certificate is not a valid X.509 v3 certificate";
         ParsedCertificate::try_from(own).context(invalid)?;
         let parsed = x509_cert::Certificate::from_der(own).ok();
-        let validity = parsed.context(invalid)?.tbs_certificate.validity;
+        let validity = *parsed.context(invalid)?.tbs_certificate().validity();
         ensure!(
             key.keys_match().is_ok(),
             "the key does not match the certificate; the server's own certificate must come first in its file"

@@ -187,7 +187,7 @@ mod tests {
 
     fn fields(issued: &Issued) -> x509_cert::TbsCertificate {
         let parsed = x509_cert::Certificate::from_der(&issued.certificate.key.cert[0]);
-        parsed.unwrap().tbs_certificate
+        parsed.unwrap().tbs_certificate().clone()
     }
 
     #[test]
@@ -195,12 +195,19 @@ mod tests {
         let data = TempDir::new().unwrap();
         let issued = started(&data, SCHOOL);
         let fields = fields(&issued);
-        assert!(!fields.get::<BasicConstraints>().unwrap().unwrap().1.ca);
-        let (_, usage) = fields.get::<ExtendedKeyUsage>().unwrap().unwrap();
+        assert!(
+            !fields
+                .get_extension::<BasicConstraints>()
+                .unwrap()
+                .unwrap()
+                .1
+                .ca
+        );
+        let (_, usage) = fields.get_extension::<ExtendedKeyUsage>().unwrap().unwrap();
         assert_eq!(usage.0, [SERVER_AUTH]);
         let ecdsa_with_sha256 = "1.2.840.10045.4.3.2";
-        assert_eq!(fields.signature.oid.to_string(), ecdsa_with_sha256);
-        let validity = fields.validity;
+        assert_eq!(fields.signature().oid.to_string(), ecdsa_with_sha256);
+        let validity = fields.validity();
         let lifetime =
             validity.not_after.to_unix_duration() - validity.not_before.to_unix_duration();
         assert!(lifetime < 825 * DAY);
@@ -218,7 +225,10 @@ mod tests {
         let data = TempDir::new().unwrap();
         let [school, home] = [SCHOOL, HOME].map(|it| started(&data, it));
         assert_eq!(home.certificate.missing(&[HOME.to_string()]), None);
-        assert_ne!(fields(&school).serial_number, fields(&home).serial_number);
+        assert_ne!(
+            fields(&school).serial_number(),
+            fields(&home).serial_number()
+        );
         assert_eq!(started(&data, SCHOOL).fingerprint(), school.fingerprint());
         assert_eq!(started(&data, HOME).fingerprint(), home.fingerprint());
     }

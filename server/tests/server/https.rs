@@ -70,7 +70,9 @@ fn tls(server: &ServerProcess, domain: &'static str, root: &str) -> io::Result<T
     let mut roots = RootCertStore::empty();
     let root = CertificateDer::from_pem_slice(root.as_bytes()).unwrap();
     roots.add(root).unwrap();
-    let config = ClientConfig::builder()
+    let config = ClientConfig::builder_with_provider(sdk::crypto_provider())
+        .with_safe_default_protocol_versions()
+        .unwrap()
         .with_root_certificates(roots)
         .with_no_client_auth();
     let mut client = ClientConnection::new(Arc::new(config), domain.try_into().unwrap()).unwrap();

@@ -68,7 +68,7 @@ pub struct TimeLeaf {
 impl Leaf {
     /// Returns the bytes that are hashed, signed and sent.
     pub fn encode(&self) -> Vec<u8> {
-        postcard::to_stdvec(self).expect("leaves have no unserialisable part")
+        postcard::to_vec(self).expect("leaves have no unserialisable part")
     }
 
     /// Decodes and checks a whole leaf.
@@ -76,10 +76,7 @@ impl Leaf {
         if bytes.len() > MAX_LEAF_BYTES {
             return Err(LeafError::Malformed);
         }
-        let leaf = match postcard::take_from_bytes(bytes) {
-            Ok((leaf, [])) => leaf,
-            Ok(_) | Err(_) => return Err(LeafError::Malformed),
-        };
+        let leaf = postcard::from_bytes_exact(bytes).map_err(|_| LeafError::Malformed)?;
         match &leaf {
             Self::Assign(assign) => assign.check()?,
             Self::Time(_) => {}

@@ -456,7 +456,7 @@ fn encoded_state_stays_within_size_limit() {
         // A sum with both ends of the f64 range has the longest encoding.
         let _ = reducer.fold(&mut state, 0, &returned(&format!(r#"{{"{n}":5e-324}}"#)));
     }
-    let encoded = postcard::to_stdvec(&state).unwrap().len();
+    let encoded = postcard::to_vec(&state).unwrap().len();
     assert!(rejected > 0);
     assert!(encoded <= MAX_REDUCER_STATE_BYTES, "{encoded}");
     assert!(encoded > MAX_REDUCER_STATE_BYTES / 2, "{encoded}");
@@ -485,12 +485,11 @@ fn state_of_another_reducer_is_rejected() {
 fn damaged_states_do_not_panic() {
     let reducer = sum(&["a"]);
     let huge = (1_u8, vec![(i128::MAX, None::<()>)], Vec::<()>::new());
-    let mut state: ReducerState =
-        postcard::from_bytes(&postcard::to_stdvec(&huge).unwrap()).unwrap();
+    let mut state: ReducerState = postcard::from_bytes(&postcard::to_vec(&huge).unwrap()).unwrap();
     let copy = state.clone();
     reducer.merge(&mut state, &copy).unwrap();
     reducer.aggregate(&state);
-    let nan = postcard::to_stdvec(&(2_u8, f64::NAN)).unwrap();
+    let nan = postcard::to_vec(&(2_u8, f64::NAN)).unwrap();
     assert!(postcard::from_bytes::<ReducerState>(&nan).is_err());
 }
 
@@ -606,14 +605,14 @@ proptest! {
         // A restart before each result does not change the state either.
         let mut resumed = reducer.initial();
         for value in &shuffled {
-            let stored = postcard::to_stdvec(&resumed).unwrap();
+            let stored = postcard::to_vec(&resumed).unwrap();
             resumed = postcard::from_bytes(&stored).unwrap();
             reducer.fold(&mut resumed, 0, &returned(value)).unwrap();
         }
         prop_assert_eq!(&resumed, &expected);
 
-        let stored = postcard::to_stdvec(&merged).unwrap();
-        prop_assert_eq!(&stored, &postcard::to_stdvec(&expected).unwrap());
+        let stored = postcard::to_vec(&merged).unwrap();
+        prop_assert_eq!(&stored, &postcard::to_vec(&expected).unwrap());
         prop_assert_eq!(postcard::from_bytes::<ReducerState>(&stored).unwrap(), expected);
     }
 
@@ -632,7 +631,7 @@ proptest! {
         prop_assert_eq!(nearest.value, decimal.parse::<f64>().unwrap());
         let is_exact = nearest.value.is_finite() && oracle::units(nearest.value) == total;
         prop_assert_eq!(nearest.is_exact, is_exact);
-        prop_assert!(postcard::to_stdvec(&sum).unwrap().len() <= sum.encoded_bytes());
+        prop_assert!(postcard::to_vec(&sum).unwrap().len() <= sum.encoded_bytes());
     }
 
     #[test]
@@ -854,10 +853,10 @@ fn reducer_and_state_encodings_are_stable() {
         ),
     ] {
         let made = read(request);
-        assert_eq!(postcard::to_stdvec(&made).unwrap(), reducer, "{made:?}");
+        assert_eq!(postcard::to_vec(&made).unwrap(), reducer, "{made:?}");
         let mut folded = made.initial();
-        assert_eq!(postcard::to_stdvec(&folded).unwrap(), [0]);
+        assert_eq!(postcard::to_vec(&folded).unwrap(), [0]);
         made.fold(&mut folded, 0, &returned).unwrap();
-        assert_eq!(postcard::to_stdvec(&folded).unwrap(), state, "{made:?}");
+        assert_eq!(postcard::to_vec(&folded).unwrap(), state, "{made:?}");
     }
 }

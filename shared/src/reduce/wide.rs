@@ -282,8 +282,8 @@ impl<'de> Deserialize<'de> for Wide {
             .copy_from_slice(&bytes);
         all[..first].fill(0);
         let mut limbs = [0; LIMBS];
-        for (limb, bytes) in limbs.iter_mut().zip(all.chunks_exact(8)) {
-            *limb = u64::from_le_bytes(bytes.try_into().expect("chunks of eight"));
+        for (limb, bytes) in limbs.iter_mut().zip(all.as_chunks().0) {
+            *limb = u64::from_le_bytes(*bytes);
         }
         Ok(Self(limbs))
     }

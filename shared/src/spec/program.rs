@@ -136,10 +136,10 @@ impl Program {
         let wheels: Vec<_> = wheels.map(|(_, file)| file.hash).collect();
         let has_gpu = self.features.has_gpu();
         let identity = (owner, session, self.language, runtime, wheels, has_gpu);
-        let mut identity = postcard::to_stdvec(&identity).expect("strings and hashes serialise");
+        let mut identity = postcard::to_vec(&identity).expect("strings and hashes serialise");
         // An executor keeps data of earlier jobs, which a job that more keys or devices see must not find.
         if self.run.access != Access::default() {
-            identity.extend(postcard::to_stdvec(&self.run.access).expect("names serialise"));
+            identity.extend(postcard::to_vec(&self.run.access).expect("names serialise"));
         }
         identity.extend(self.settings().bytes());
         Some(Digest32::of(&identity))

@@ -493,7 +493,7 @@ fn read_reuse(
         let is_allowed = is_allowed && reuse.other_jobs.len() <= Reuse::MAX_OTHER_JOBS;
         let jobs = [reuse.job].into_iter().chain(reuse.other_jobs);
         let jobs = jobs.map(|it| it.parse().ok()).collect::<Option<_>>()?;
-        Some((jobs, reuse.ranges.parse().ok()?)).filter(|_| is_allowed)
+        is_allowed.then_some((jobs, reuse.ranges.parse().ok()?))
     };
     let reuse = given(fields, "reuse").map(|it| read(it).ok_or(ProgramRequestError::Reuse));
     reuse.transpose()

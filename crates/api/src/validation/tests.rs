@@ -521,7 +521,7 @@ fn spec_round_trips_and_debug_output_hides_code() {
         .unwrap(),
     ];
     for spec in specs {
-        let stored = postcard::to_stdvec(&spec).unwrap();
+        let stored = postcard::to_vec(&spec).unwrap();
         assert_eq!(postcard::from_bytes::<JobSpec>(&stored).unwrap(), spec);
         let shown = format!("{spec:?}");
         assert!(

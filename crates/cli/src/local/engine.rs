@@ -29,7 +29,7 @@ pub(crate) use inspector::InspectorError;
 const START_LIMIT: Duration = Duration::from_secs(30);
 /// The number of stderr lines that are read to explain a failed start.
 const MAX_STDERR_LINES: usize = 100;
-const OLDEST_NODE: u32 = 20;
+const OLDEST_NODE: u32 = 26;
 
 /// A JavaScript expression for the engine's name and major version.
 const NAME: &str = "typeof process === 'object'
@@ -200,7 +200,7 @@ impl Engine {
         self.inspector.evaluate_detached(expression);
     }
 
-    /// Returns the name and major version, such as `Node 22`.
+    /// Returns the name and major version, such as `Node 26`.
     pub(crate) fn name(&self) -> &str {
         &self.name
     }

@@ -6,7 +6,7 @@ use crate::options::{Options, Quoting};
 /// Number of rows sampled to detect the delimiter.
 const ROWS: usize = 200;
 /// Candidate delimiters. The earlier one wins a tie, because the later ones also occur in text and numbers.
-const DELIMITERS: [u8; 4] = [b'\t', b';', b'|', b','];
+const DELIMITERS: [u8; 4] = *b"\t;|,";
 
 /// The syntax of a delimited text file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -9,7 +9,7 @@ use std::ops::Range;
 
 use anyhow::{Context, Result, bail, ensure};
 use wasm_encoder::Instruction::{self, *};
-use wasm_encoder::{BlockType, ExportKind, MemArg};
+use wasm_encoder::{BlockType, ExportKind, MemArg, MemArgTarget};
 
 use super::module::{Module, steps};
 use super::pinned::{self, locals};
@@ -137,7 +137,8 @@ fn call_before_dispatch(module: &mut Module<'_>, interpreter: u32, fast_loop: u3
     let at = |offset| MemArg {
         offset,
         align: 0,
-        memory_index: 0,
+        target: MemArgTarget::Memory(0),
+        ordering: None,
     };
     #[rustfmt::skip]
     let call = steps([

@@ -113,7 +113,7 @@ impl<'a> Module<'a> {
         for payload in Parser::new(0).parse_all(bytes) {
             let payload = payload?;
             if let Some((id, range)) = payload.as_section() {
-                let data = &bytes[range];
+                let data = &bytes[range.start.try_into()?..range.end.try_into()?];
                 module.sections.push(RawSection { id, data });
             }
             if let Payload::CodeSectionEntry(body) = payload {

@@ -37,6 +37,7 @@ pub(super) enum Verification {
 impl TlsOptions {
     /// Reads the files that the options name.
     pub(super) fn client_config(&self) -> Result<ClientConfig, Box<dyn StdError>> {
+        #[expect(deprecated, reason = "Cargo.toml says why this is ring")]
         let provider = Arc::new(rustls::crypto::ring::default_provider());
         let own = |trusted: Option<Vec<_>>| {
             Arc::new(Verifier {
@@ -123,8 +124,8 @@ impl ServerCertVerifier for Verifier {
             let decoded =
                 Certificate::from_der(certificate).map_err(|_| CertificateError::BadEncoding)?;
             let expiry = decoded
-                .tbs_certificate
-                .validity
+                .tbs_certificate()
+                .validity()
                 .not_after
                 .to_unix_duration();
             if now.as_secs() > expiry.as_secs() {
@@ -186,7 +187,7 @@ impl Verifier {
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
         let key = certificate
-            .subject_public_key_info
+            .subject_public_key_info()
             .subject_public_key
             .raw_bytes();
         let schemes = self.algorithms.mapping.iter();
@@ -205,6 +206,7 @@ impl Verifier {
 }
 
 fn version_1(certificate: &CertificateDer<'_>) -> Option<TbsCertificate> {
-    let decoded = Certificate::from_der(certificate).ok()?.tbs_certificate;
-    (decoded.version == Version::V1).then_some(decoded)
+    let decoded = Certificate::from_der(certificate).ok()?;
+    let fields = decoded.tbs_certificate();
+    (fields.version() == Version::V1).then(|| fields.clone())
 }

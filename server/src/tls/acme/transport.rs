@@ -11,7 +11,7 @@ use axum::http::{Request, Response, header};
 use instant_acme::{BodyWrapper, BytesResponse, Error, HttpClient};
 use tokio::sync::oneshot;
 use ureq::Agent;
-use ureq::tls::{Certificate, RootCerts, TlsConfig};
+use ureq::tls::{Certificate, RootCerts};
 
 use crate::tls::pem;
 
@@ -38,7 +38,7 @@ impl Transport {
             .http_status_as_error(false)
             .https_only(true)
             .proxy(proxy.map(Into::into))
-            .tls_config(TlsConfig::builder().root_certs(roots).build())
+            .tls_config(sdk::agent_tls().root_certs(roots).build())
             .timeout_global(Some(TIMEOUT));
         Ok(Self {
             agent: config.build().new_agent(),

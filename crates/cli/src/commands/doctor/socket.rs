@@ -361,7 +361,7 @@ mod tests {
         let made = rcgen::generate_simple_self_signed(["localhost".to_owned()]).unwrap();
         let certificate = made.cert.der().clone();
         let key = PrivateKeyDer::Pkcs8(made.signing_key.serialize_der().into());
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = sdk::crypto_provider();
         let config = ServerConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()
             .unwrap()
@@ -374,10 +374,6 @@ mod tests {
             let (tcp, _) = listener.accept().unwrap();
             let session = ServerConnection::new(Arc::new(config)).unwrap();
             let mut received = String::new();
-            #[expect(
-                clippy::result_large_err,
-                reason = "the type that the library asks for"
-            )]
             let note = |request: &Request, mut response: Response| {
                 let protocol = &request.headers()[SEC_WEBSOCKET_PROTOCOL];
                 received = format!("{} {}", request.uri(), protocol.to_str().unwrap());
@@ -399,7 +395,7 @@ mod tests {
         let (host, certificate, thread) = serve();
         let mut roots = RootCertStore::empty();
         roots.add(certificate).unwrap();
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = sdk::crypto_provider();
         let trusted = ClientConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()
             .unwrap()

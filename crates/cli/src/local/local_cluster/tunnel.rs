@@ -171,7 +171,7 @@ impl Cloudflared {
                 let connector = connectors.swap_remove(at);
                 drop(connectors);
                 interrupt::sleep(DNS_DELAY);
-                return Ok(Some(Tunnel { url, connector }).filter(|_| !interrupt::is_requested()));
+                return Ok((!interrupt::is_requested()).then_some(Tunnel { url, connector }));
             }
             let statuses = connectors.iter_mut().map(Connector::exit_status);
             let ended = statuses

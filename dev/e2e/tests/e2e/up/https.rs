@@ -209,7 +209,9 @@ mod scientific {
         let file = certificate_file(up);
         let chain = vec![CertificateDer::from_pem_file(file)?];
         let key = PrivateKeyDer::from_pem_file(file.with_file_name("private.key"))?;
-        let config = ServerConfig::builder().with_no_client_auth();
+        let config = ServerConfig::builder_with_provider(sdk::crypto_provider())
+            .with_safe_default_protocol_versions()?
+            .with_no_client_auth();
         let acceptor = TlsAcceptor::from(Arc::new(config.with_single_cert(chain, key)?));
         let connector = TlsConnector::from(Arc::new(sdk::tls_unverified()?));
         let server: SocketAddr = up.host().strip_prefix("http://").context("http")?.parse()?;

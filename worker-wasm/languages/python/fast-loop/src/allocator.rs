@@ -3,6 +3,8 @@
 //! The linker gives these functions the places of `malloc` and `free`. The lists are in Python's memory, and so in
 //! snapshots.
 
+use core::ffi::c_void;
+
 /// dlmalloc's chunks are multiples of this, and have one word before the memory that it returns.
 const ALIGNMENT: usize = 8;
 const HEADER_BYTES: usize = 4;
@@ -22,9 +24,9 @@ static mut BY_SIZE: [Chunks; MAX_CHUNK_BYTES / ALIGNMENT + 1] = unsafe { core::m
 #[link(wasm_import_module = "replaced")]
 unsafe extern "C" {
     #[link_name = "malloc"]
-    fn original_malloc(bytes: usize) -> *mut usize;
+    fn original_malloc(bytes: usize) -> *mut c_void;
     #[link_name = "free"]
-    fn original_free(memory: *mut usize);
+    fn original_free(memory: *mut c_void);
 }
 
 #[unsafe(no_mangle)]
@@ -39,7 +41,7 @@ unsafe extern "C" fn replacement_malloc(bytes: usize) -> *mut usize {
             return chunk;
         }
     }
-    original_malloc(bytes)
+    original_malloc(bytes).cast()
 }
 
 #[unsafe(no_mangle)]
@@ -58,7 +60,7 @@ unsafe extern "C" fn replacement_free(memory: *mut usize) {
             return;
         }
     }
-    original_free(memory);
+    original_free(memory.cast());
 }
 
 #[inline(always)]
