@@ -18,8 +18,19 @@ pub use node::{OLDEST_NODE, check_node_version};
 
 pub const WASM_TARGET: &str = "wasm32-unknown-unknown";
 
+/// rustc's flags for all code that volunteers' browsers run. They name its WebAssembly features, because rustc's default
+/// set grows from release to release. The pages leave reference types unused, which Chromium has only from 96.
+pub const WASM_FEATURES: [&str; 2] = [
+    "-Ctarget-cpu=mvp",
+    "-Ctarget-feature=+bulk-memory,+multivalue,+mutable-globals,+nontrapping-fptoint,+reference-types,+sign-ext",
+];
+
 /// Directory for the page build, next to cargo's profile directories.
 pub const TARGET: &str = "wasm";
+
+/// The variable that names the directory in which the server's build script builds the pages, instead of `OUT_DIR`.
+/// xtask sets it, so that it can start that build early and reuse the dependencies of development builds.
+pub const RELEASE_PAGES_TARGET: &str = "CLUSTER_PAGES_TARGET";
 
 /// The npm program. On Windows it is a batch file, which `Command` finds only by its full name.
 pub const NPM: &str = if cfg!(windows) { "npm.cmd" } else { "npm" };
@@ -115,7 +126,7 @@ pub fn python_client_modules(root: &Path) -> io::Result<Vec<PathBuf>> {
     Ok(modules)
 }
 
-/// Builds the pages that a release embeds, and returns their directory. `target` is the release's target directory.
+/// Builds the pages that a release embeds below `target`, and returns their directory.
 /// Concurrent callers wait for the first one's build.
 pub fn for_release(root: &Path, target: &Path) -> Result<PathBuf, BuildError> {
     let target = target.join(TARGET);

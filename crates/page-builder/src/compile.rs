@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, ensure};
-use build_pages::{Mode, WASM_TARGET, inner_cargo};
+use build_pages::{Mode, WASM_FEATURES, WASM_TARGET, inner_cargo};
 
 /// The asset name and the library name of each WebAssembly module.
 const PROGRAMS: [(&str, &str); 3] = [
@@ -35,6 +35,8 @@ pub(crate) fn programs(
 }
 
 fn compile(root: &Path, target: &Path, profile: &str, packages: &[&str]) -> Result<()> {
+    let mut flags = remapped_paths(root, profile);
+    flags.extend(WASM_FEATURES.map(String::from));
     let mut cargo = inner_cargo();
     cargo
         .args(["build", "--locked", "--target", WASM_TARGET])
@@ -42,7 +44,7 @@ fn compile(root: &Path, target: &Path, profile: &str, packages: &[&str]) -> Resu
         .arg("--target-dir")
         .arg(target)
         .args(packages)
-        .env("CARGO_ENCODED_RUSTFLAGS", remapped_paths(root, profile));
+        .env("CARGO_ENCODED_RUSTFLAGS", flags.join("\u{1f}"));
     let status = cargo.current_dir(root).status();
     let status = status.context("cannot start cargo")?;
     ensure!(
@@ -53,7 +55,7 @@ fn compile(root: &Path, target: &Path, profile: &str, packages: &[&str]) -> Resu
 }
 
 /// Returns rustc flags that keep the build machine's paths out of the served panic messages.
-fn remapped_paths(root: &Path, profile: &str) -> String {
+fn remapped_paths(root: &Path, profile: &str) -> Vec<String> {
     let home = std::env::var_os("CARGO_HOME").map(PathBuf::from);
     let home = home.or_else(|| std::env::home_dir().map(|home| home.join(".cargo")));
     let remap = |from: &Path, to: &str| format!("--remap-path-prefix={}={to}", from.display());
@@ -61,5 +63,5 @@ fn remapped_paths(root: &Path, profile: &str) -> String {
     // from sharing compiled dependencies.
     let mut flags = Vec::from_iter((profile != "dev").then(|| remap(root, "cluster")));
     flags.extend(home.map(|home| remap(&home.join("registry/src"), "crates")));
-    flags.join("\u{1f}")
+    flags
 }

@@ -18,7 +18,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
-use build_pages::WASM_TARGET;
+use build_pages::{WASM_FEATURES, WASM_TARGET};
 use sha2::{Digest, Sha256};
 
 use crate::digest::hex_sha256;
@@ -72,6 +72,7 @@ pub(crate) fn build(root: &Path, sources: &Path, directory: &Path) -> Result<()>
          clients/python/docs/DEVELOPMENT.md"
     );
     let mut hash = Sha256::new_with_prefix(rustc().arg("--version").output()?.stdout);
+    hash.update(WASM_FEATURES.concat());
     for path in inputs(root, sources)? {
         hash.update(Sha256::digest(read(&path)?));
     }
@@ -130,6 +131,7 @@ fn compile(
         .current_dir(root)
         .args(["src/lib.rs", "--target", WASM_TARGET])
         .args(FLAGS)
+        .args(WASM_FEATURES)
         .args(flags)
         .arg(format!("-Clink-arg=--global-base={data}"))
         .envs(symbols.map(|(name, address)| (name, address.to_string())));

@@ -7,7 +7,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
-use build_pages::WASM_TARGET;
+use build_pages::{WASM_FEATURES, WASM_TARGET};
 use sha2::{Digest, Sha256};
 
 use crate::tools::{files_in, run, rustc};
@@ -50,6 +50,7 @@ pub(crate) fn compile(root: &Path, directory: &Path) -> Result<[PathBuf; 2]> {
             .current_dir(root)
             .args(["src/lib.rs", "--target", WASM_TARGET])
             .args(FLAGS)
+            .args(WASM_FEATURES)
             .arg(format!("-Ctarget-feature={feature}"))
             .arg("-o")
             .arg(std::path::absolute(library)?);
@@ -61,7 +62,7 @@ pub(crate) fn compile(root: &Path, directory: &Path) -> Result<[PathBuf; 2]> {
 
 /// A hash of the flags and of the files in `sources`.
 fn inputs(sources: &Path) -> Result<Vec<u8>> {
-    let mut hash = Sha256::new_with_prefix(format!("{VARIANTS:?}{FLAGS:?}"));
+    let mut hash = Sha256::new_with_prefix(format!("{VARIANTS:?}{FLAGS:?}{WASM_FEATURES:?}"));
     for path in files_in(sources)? {
         hash.update(Sha256::digest(fs::read(path)?));
     }

@@ -57,7 +57,7 @@ fn build() -> Result<PathBuf> {
         // Each executor allocates the stack, which is a megabyte by default.
         "-Clink-arg=-zstack-size=16384",
     ])?;
-    tools::run(&mut cargo)?;
+    tools::run(cargo.args(build_pages::WASM_FEATURES))?;
     let directory = tools::target_dir()?.join(TARGET).join("wasm");
     Ok(directory.join("portable_math.wasm"))
 }
