@@ -5,9 +5,12 @@
 # The state is in /data. deploy/compose.yaml runs it behind Caddy, with automatic TLS certificates.
 # This file was linted; it was never built or run by its authors, who had no Docker daemon.
 
-FROM rust:1.95-slim-trixie AS build
-RUN rustup target add wasm32-unknown-unknown && \
-    apt-get update && apt-get install --yes --no-install-recommends nodejs npm
+FROM node:26-trixie-slim AS node
+
+FROM rust:1.100-slim-trixie AS build
+COPY --from=node /usr/local/bin /usr/local/bin
+COPY --from=node /usr/local/lib/node_modules /usr/local/lib/node_modules
+RUN rustup target add wasm32-unknown-unknown
 WORKDIR /source
 COPY . .
 RUN cargo xtask build && mkdir -p /image/data && cp target/release/cluster-server /image/

@@ -22,8 +22,8 @@ jobs:
       matrix:
         include:
           # The container's glibc, not the runner's, decides on which Linux systems the programs run.
-          - { runner: ubuntu-24.04, container: "rust:1.95-bookworm" }
-          - { runner: ubuntu-24.04-arm, container: "rust:1.95-bookworm" }
+          - { runner: ubuntu-24.04, container: "rust:1.100-bookworm" }
+          - { runner: ubuntu-24.04-arm, container: "rust:1.100-bookworm" }
           - { runner: macos-15 }
           # This runner ends in August 2027. docs/dev/RELEASING.md says what to do then.
           - { runner: macos-15-intel }
@@ -48,7 +48,7 @@ jobs:
           grep -E "^## ${GITHUB_REF_NAME#v} \([0-9-]+\)" CHANGELOG.md
       - uses: actions/setup-node@v6
         with:
-          node-version: 22
+          node-version: 26
           package-manager-cache: false
       - uses: actions/setup-python@v6
         if: ${{ !matrix.container }}
@@ -61,7 +61,7 @@ jobs:
         if: matrix.runner == 'ubuntu-24.04'
         run: |
           cargo xtask wasm --dev
-          oldest=$(npx --yes node@20 --print process.execPath)
+          oldest=$(npx --yes node@26 --print process.execPath)
           newest=$(npx --yes node@latest --print process.execPath)
           OTHER_NODES="$oldest:$newest" node --test dev/e2e/python/builders.test.mjs
       - uses: actions/upload-artifact@v7

@@ -24,7 +24,7 @@ jobs:
     # The tests install Debian's packages. Those that mount disks or boot machines need a privileged container, and
     # those that count processes need an init process that reaps orphans.
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       options: --privileged --init --shm-size=2g
       volumes:
         - /usr/local/lib/android:/runner/android
@@ -38,7 +38,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v6
         with:
-          node-version: 22
+          node-version: 26
           package-manager-cache: false
       - uses: taiki-e/install-action@v2
         with:

@@ -3,7 +3,7 @@
 use std::process::Command;
 
 /// The oldest major version. `cargo xtask tidy` keeps the README and the Dockerfile in step with it.
-pub const OLDEST_NODE: u32 = 20;
+pub const OLDEST_NODE: u32 = 26;
 
 /// Fails with a message for the user if the installed Node.js is too old. A missing one is left to the caller.
 pub fn check_node_version() -> Result<(), String> {
@@ -30,8 +30,8 @@ mod tests {
 
     #[test]
     fn old_node_is_rejected_with_both_versions() {
-        assert_eq!(check("v20.0.0").and(check("v100.1.0")), Ok(()));
-        let error = check("v18.20.4").unwrap_err();
-        assert!(error.contains("20 or later") && error.contains("v18.20.4"));
+        assert_eq!(check("v26.0.0").and(check("v100.1.0")), Ok(()));
+        let error = check("v24.20.4").unwrap_err();
+        assert!(error.contains("26 or later") && error.contains("v24.20.4"));
     }
 }

@@ -37,7 +37,7 @@ async fn independent_http_client_works_with_two_tabs() -> Result<()> {
         .env("CLIENT_API_KEY", KEY)
         .stdin(Stdio::null())
         .stdout(Stdio::piped());
-    let mut client = OwnedProcess::spawn(&mut node).context("Node 20 or newer is needed")?;
+    let mut client = OwnedProcess::spawn(&mut node).context("Node.js 26 or newer is needed")?;
     let stdout = client.child_mut().stdout.take().context("it is piped")?;
     let mut lines = BufReader::new(stdout);
     let mut invite = String::new();

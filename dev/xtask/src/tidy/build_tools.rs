@@ -1,4 +1,4 @@
-//! Build tools: the README names the oldest that work, and the Dockerfile has those or newer ones.
+//! Build tools: the README names the oldest that work, and the Dockerfile has those.
 
 use std::fs;
 use std::path::Path;
@@ -7,8 +7,6 @@ use anyhow::{Context, Result};
 use build_pages::OLDEST_NODE;
 
 const DOCKERFILE: &str = "deploy/Dockerfile";
-/// The major version of the package `nodejs` in each release of Debian.
-const NODE_OF_DEBIAN: [(&str, u32); 2] = [("bookworm", 18), ("trixie", 20)];
 
 pub(super) fn check(root: &Path) -> Result<Vec<String>> {
     let read = |path: &str| fs::read_to_string(root.join(path)).context(path.to_owned());
@@ -22,23 +20,13 @@ fn fault(readme: &str, dockerfile: &str) -> Option<String> {
             "README.md: must ask for Node.js {OLDEST_NODE} or later"
         ));
     }
-    let tag = word_after(dockerfile, "FROM rust:");
     let rust = word_after(readme, "[Rust](https://rustup.rs) ");
-    if !tag.starts_with(&format!("{rust}-")) {
-        return Some(format!(
-            "{DOCKERFILE}: must build with the README's Rust {rust}"
-        ));
-    }
-    match NODE_OF_DEBIAN.iter().find(|(name, _)| tag.ends_with(name)) {
-        Some((_, node)) if *node >= OLDEST_NODE => None,
-        Some((name, node)) => Some(format!(
-            "{DOCKERFILE}: {name} has Node.js {node}, and the build needs {OLDEST_NODE}"
-        )),
-        None => Some(format!(
-            "{DOCKERFILE}: add the Node.js of {tag} to {}",
-            file!()
-        )),
-    }
+    let images = [format!("rust:{rust}-"), format!("node:{OLDEST_NODE}-")];
+    let is_missing = |image: &&String| !dockerfile.contains(&format!("FROM {image}"));
+    let missing = images.iter().find(is_missing)?;
+    Some(format!(
+        "{DOCKERFILE}: must build with the README's tools, from an image {missing}…"
+    ))
 }
 
 fn word_after<'t>(text: &'t str, label: &str) -> &'t str {
@@ -53,12 +41,16 @@ mod tests {
     #[test]
     fn image_must_have_the_tools_of_the_readme() {
         let readme =
-            format!("[Rust](https://rustup.rs) 1.95 or later, Node.js {OLDEST_NODE} or later");
-        let of = |tag: &str| fault(&readme, &format!("FROM rust:{tag} AS build"));
-        assert_eq!(of("1.95-slim-trixie"), None);
-        assert!(of("1.95-slim-bookworm").unwrap().contains("Node.js 18"));
-        assert!(of("1.94-slim-trixie").unwrap().contains("Rust 1.95"));
-        assert!(of("1.95-alpine").unwrap().contains("add the Node.js"));
+            format!("[Rust](https://rustup.rs) 1.100 or later, Node.js {OLDEST_NODE} or later");
+        let of = |rust, node| {
+            fault(
+                &readme,
+                &format!("FROM node:{node}-slim\nFROM rust:{rust}-slim"),
+            )
+        };
+        assert_eq!(of("1.100", OLDEST_NODE), None);
+        assert!(of("1.99", OLDEST_NODE).unwrap().contains("rust:1.100"));
+        assert!(of("1.100", 18).unwrap().contains("node:"));
         assert!(
             fault("Node.js 8 or later", "")
                 .unwrap()
