@@ -7,7 +7,7 @@ use std::env;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use build_pages::{BuildError, python_client_modules};
+use build_pages::{BuildError, RELEASE_PAGES_TARGET, python_client_modules};
 
 /// Source paths of the pages, relative to the repository.
 const SOURCES: [&str; 16] = [
@@ -35,7 +35,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     let server = PathBuf::from(variable("CARGO_MANIFEST_DIR")?).canonicalize()?;
     let root = server.parent().ok_or("the server lies in a repository")?;
     let pages = if variable("PROFILE")? == "release" {
-        build(root, Path::new(&variable("OUT_DIR")?))?
+        build(root)?
     } else {
         root.join("dist")
     };
@@ -43,14 +43,15 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     Ok(())
 }
 
-fn build(root: &Path, out: &Path) -> Result<PathBuf, BuildError> {
+fn build(root: &Path) -> Result<PathBuf, Box<dyn std::error::Error>> {
     // Each module is watched instead of its directory, whose `__pycache__` changes whenever Python runs.
     let modules = python_client_modules(root).map_err(BuildError::Directory)?;
     for source in SOURCES.map(|it| root.join(it)).into_iter().chain(modules) {
         println!("cargo::rerun-if-changed={}", source.display());
     }
-    // Builds outside the profile's directory, which the outer cargo has locked.
-    build_pages::for_release(root, out.ancestors().nth(4).unwrap_or(out))
+    println!("cargo::rerun-if-env-changed={RELEASE_PAGES_TARGET}");
+    let target = variable(RELEASE_PAGES_TARGET).or_else(|_| variable("OUT_DIR"))?;
+    Ok(build_pages::for_release(root, target.as_ref())?)
 }
 
 fn variable(name: &str) -> io::Result<String> {

@@ -1,9 +1,12 @@
-//! Locations of build artifacts: binaries next to the running one, the pages, and wasm32 programs.
+//! Locations of build artifacts: the workspace's programs, the pages, and wasm32 programs.
 
 use std::env::consts::EXE_SUFFIX;
 use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::sync::OnceLock;
 
 use anyhow::{Context, Result, ensure};
+use serde_json::Value;
 
 /// Returns the root of the checkout in which cargo runs this program. It may have been built in another.
 pub fn root() -> PathBuf {
@@ -14,21 +17,26 @@ pub fn root() -> PathBuf {
     root.expect("a crate lies in the workspace").into()
 }
 
-/// The `target/<profile>` directory of the running test or tool.
-fn profile_dir() -> Result<PathBuf> {
-    let me = std::env::current_exe()?;
-    let mut directories = me.ancestors().skip(1);
-    let is_deps = |directory: &&Path| directory.ends_with("deps");
-    let directory = directories.find(|directory| !is_deps(directory));
-    Ok(directory
-        .context("a built program lies in target/<profile>/")?
-        .into())
-}
-
+/// Returns cargo's target directory. Where a test program lies below it, if at all, differs between cargo's releases.
 pub fn target_dir() -> Result<PathBuf> {
-    let profile = profile_dir()?;
-    let target = profile.parent().context("target/<profile>/ has a parent")?;
-    Ok(target.into())
+    static REPORTED: OnceLock<PathBuf> = OnceLock::new();
+    // xtask sets this, which saves each test the start of a cargo.
+    let configured = std::env::var_os("CARGO_TARGET_DIR").map(PathBuf::from);
+    let configured = configured.filter(|path| path.is_absolute());
+    if let Some(known) = configured.or_else(|| REPORTED.get().cloned()) {
+        return Ok(known);
+    }
+    let output = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()))
+        .args(["metadata", "--no-deps", "--format-version=1"])
+        .current_dir(root())
+        .stderr(Stdio::inherit())
+        .output()
+        .context("cannot start cargo")?;
+    ensure!(output.status.success(), "`cargo metadata` failed");
+    let metadata: Value = serde_json::from_slice(&output.stdout)?;
+    let directory = metadata["target_directory"].as_str();
+    let directory = directory.context("`cargo metadata` names no target directory")?;
+    Ok(REPORTED.get_or_init(|| directory.into()).clone())
 }
 
 /// The directory in `target` with the packages that test machines install.
@@ -47,9 +55,13 @@ pub fn clean_debian_directory(target: &Path) -> PathBuf {
     target.join("clean-debian")
 }
 
-/// Returns the path of a workspace program from the same build as the running one.
+/// Returns the path of a workspace program that has the same profile as the running one.
 pub fn program(name: &str) -> Result<PathBuf> {
-    let path = executable(&profile_dir()?, name);
+    let profile = cfg_select! {
+        debug_assertions => "debug",
+        _ => "release",
+    };
+    let path = executable(&target_dir()?.join(profile), name);
     existing(path, "cargo build --workspace --bins")
 }
 
@@ -105,21 +117,6 @@ pub fn wasm_program(name: &str) -> Result<PathBuf> {
     )
 }
 
-/// The directory in `target` with the newest Rust and Node.js, and their build of the pages.
-pub fn newest_tools_directory(target: &Path) -> PathBuf {
-    target.join("newest-tools")
-}
-
-/// Returns the directory of the pages that the newest Rust and Node.js have built.
-pub fn newest_pages() -> Result<PathBuf> {
-    let directory = newest_tools_directory(&target_dir()?).join("dist");
-    existing(
-        directory.join("worker.html"),
-        "cargo xtask test newest_tools",
-    )?;
-    Ok(directory)
-}
-
 /// The oldest Python that the client supports.
 pub const OLDEST_PYTHON: &str = "3.10";
 /// The Python that devices run, and so the one that the manual recommends.
@@ -145,7 +142,7 @@ pub fn python_interpreter(target: &Path, version: &str) -> PathBuf {
 }
 
 /// The accessibility checker of the browser tests (npm's `axe-core`): MPL-2.0, never shipped.
-pub const AXE_VERSION: &str = "4.14.1";
+pub const AXE_VERSION: &str = "4.14.2";
 
 pub fn axe_directory(target: &Path) -> PathBuf {
     target.join(format!("axe-core-{AXE_VERSION}"))

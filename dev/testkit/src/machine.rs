@@ -84,6 +84,7 @@ pub fn run_on_machine<F: FnOnce()>(packages: &[&str], body: F) {
             "--nocapture",
         ])
         .env(ON_MACHINE, "1")
+        .env("CARGO_TARGET_DIR", &target)
         .stdin(Stdio::null());
     let ended = machine.status().expect("`unshare` is installed");
     assert!(

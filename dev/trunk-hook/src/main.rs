@@ -16,11 +16,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     let staging = PathBuf::from(
         env::var_os("TRUNK_STAGING_DIR").ok_or("run `trunk serve`, which starts this program")?,
     );
-    let program = env::current_exe()?;
-    let target = program
-        .ancestors()
-        .nth(2)
-        .ok_or("this program is not in a target directory")?;
+    let target = devenv::artifacts::target_dir()?;
     let dist = staging.join(ASSETS);
     build_pages::build(&BuildRequest {
         root: &env::current_dir()?,

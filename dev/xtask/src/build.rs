@@ -44,13 +44,19 @@ pub(crate) fn run() -> Result<()> {
     Ok(())
 }
 
+/// The file in the target directory which shows that the commands of the edit loop have run there.
+const EDIT_LOOP_MARKER: &str = "edit-loop";
+
+/// Records that this run fills the cache of incremental compilation, so that all later builds use it.
+pub(crate) fn note_edit_loop() -> Result<()> {
+    Ok(fs::write(tools::target_dir()?.join(EDIT_LOOP_MARKER), "")?)
+}
+
 /// Restarts this program without incremental compilation, unless the edit loop has filled its cache. Filling it slows a
 /// first build.
 pub(crate) fn skip_unused_cache() -> Result<()> {
     const SETTING: &str = "CARGO_INCREMENTAL";
-    let cache = fs::read_dir(tools::target_dir()?.join("debug/incremental"));
-    let mut crates = cache.into_iter().flatten().flatten();
-    let is_filled = crates.any(|it| it.file_name().to_string_lossy().starts_with("server-"));
+    let is_filled = tools::target_dir()?.join(EDIT_LOOP_MARKER).exists();
     // Other systems cannot replace a process.
     if is_filled || env::var_os(SETTING).is_some() || !cfg!(unix) {
         return Ok(());

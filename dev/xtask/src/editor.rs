@@ -64,10 +64,7 @@ pub(crate) fn check() -> Result<()> {
 
 /// Builds the bundle and its licences, and returns their directory.
 fn bundle() -> Result<PathBuf> {
-    ensure!(
-        tools::ensure_npm()?,
-        "bundling the editor needs npm: install it"
-    );
+    tools::require_node()?;
     let (sources, directory) = (
         tools::root().join(DIRECTORY),
         tools::target_dir()?.join("editor"),

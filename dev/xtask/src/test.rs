@@ -1,18 +1,20 @@
 //! `cargo xtask test` and `cargo xtask check`: builds the tests, selects some, prepares what they need and runs them.
 
+mod environment;
 mod listing;
 mod prerequisites;
+mod runner;
 mod selection;
 mod tiers;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::process::Command;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Result, ensure};
 use build_pages::Mode;
 use devenv::artifacts::program;
 
-use crate::{build, lint, tools, wasm};
+use crate::{build, lint, phases, tools, wasm};
 use listing::Test;
 use prerequisites::Need;
 use tiers::Tier;
@@ -31,6 +33,9 @@ pub(crate) struct Args {
     /// Run the lints and every tier.
     #[arg(long)]
     all: bool,
+    /// Give the tests a variable. Of the shell's, they inherit only those that tools need.
+    #[arg(long, value_name = "NAME=VALUE", value_parser = environment::assignment)]
+    env: Vec<(String, String)>,
 }
 
 impl Args {
@@ -81,12 +86,22 @@ struct Plan<'a> {
     includes: &'a dyn Fn(&Test) -> bool,
     pages: Mode,
     has_short_models: bool,
+    /// The user's variables for the tests.
+    variables: &'a [(String, String)],
+    /// Prerequisites that are prepared beside the build, instead of before the tests.
+    early_needs: BTreeSet<Need>,
 }
 
 pub(crate) fn run(args: &Args) -> Result<()> {
-    if let Some(filter) = &args.filter {
-        return matching(filter);
-    }
+    let outcome = match &args.filter {
+        Some(filter) => matching(filter, &args.env),
+        None => whole_tiers(args),
+    };
+    phases::print();
+    outcome
+}
+
+fn whole_tiers(args: &Args) -> Result<()> {
     build::skip_unused_cache()?;
     tools::step("prerequisites", prerequisites::ensure_basics)?;
     if args.all {
@@ -98,6 +113,8 @@ pub(crate) fn run(args: &Args) -> Result<()> {
     if is_full {
         targets.extend([OPTIMISED_PARSERS.into(), OPTIMISED_SCHEDULER.into()]);
     }
+    let mut early_needs = tiers::needs_up_to(highest);
+    early_needs.retain(|need| need.is_download());
     let plan = Plan {
         targets,
         includes: &|test| args.includes(&test.path),
@@ -107,10 +124,12 @@ pub(crate) fn run(args: &Args) -> Result<()> {
             Mode::Quick
         },
         has_short_models: !is_full,
+        variables: &args.env,
+        early_needs,
     };
-    // Every tier has tests of the clients, whose tools are mostly downloads.
     let build = || wasm::build_beside(plan.pages, || plan.build());
-    let tests = tools::beside(|| Need::ClientTools.prepare(plan.pages), build)?;
+    let (needs, pages) = (&plan.early_needs, plan.pages);
+    let tests = tools::beside(|| prepare(needs, pages), || tools::step("build", build))?;
     let paths: Vec<&str> = tests.iter().map(|test| &*test.path).collect();
     let stale = tiers::stale_modules(&paths, highest);
     ensure!(
@@ -129,14 +148,22 @@ pub(crate) fn run(args: &Args) -> Result<()> {
     outcome
 }
 
+fn prepare(needs: &BTreeSet<Need>, pages: Mode) -> Result<()> {
+    for need in needs {
+        tools::step(&format!("{need:?}"), || need.prepare(pages))?;
+    }
+    Ok(())
+}
+
 /// Runs another command of xtask at the lowest priority, so that it uses the CPU time in which downloads and tests wait.
 fn run_when_idle(command: &str) -> Result<()> {
     let mut nice = Command::new("nice");
     nice.arg("-n19").arg(program("xtask")?).arg(command);
-    tools::run(nice.env("CARGO_TERM_QUIET", "true"))
+    tools::step(command, || tools::run(nice.env("CARGO_TERM_QUIET", "true")))
 }
 
 pub(crate) fn check() -> Result<()> {
+    build::note_edit_loop()?;
     tools::step("prerequisites", prerequisites::ensure_basics)?;
     lint::quick()?;
     let plan = Plan {
@@ -144,11 +171,16 @@ pub(crate) fn check() -> Result<()> {
         includes: &|test| tiers::is_quick(&test.path),
         pages: Mode::Quick,
         has_short_models: true,
+        variables: &[],
+        early_needs: BTreeSet::new(),
     };
-    plan.run(&plan.build()?)
+    let outcome = plan.run(&plan.build()?);
+    phases::print();
+    outcome
 }
 
-fn matching(filter: &str) -> Result<()> {
+fn matching(filter: &str, variables: &[(String, String)]) -> Result<()> {
+    build::note_edit_loop()?;
     let targets = selection::containing(filter)?;
     ensure!(!targets.is_empty(), "no test has {filter:?} in its name");
     let mut arguments = selection::cargo_arguments(&targets);
@@ -166,6 +198,8 @@ fn matching(filter: &str) -> Result<()> {
         includes: &|test| test.name().contains(filter),
         pages: Mode::Quick,
         has_short_models: false,
+        variables,
+        early_needs: BTreeSet::new(),
     };
     if targets.iter().any(selection::Target::drives_binaries) {
         let mut build = tools::cargo(["build", "--locked", "--bins"])?;
@@ -199,27 +233,18 @@ impl Plan<'_> {
         ensure!(!tests.is_empty(), "there is no test to run");
         let running = tests.iter().filter(|test| !test.is_ignored);
         let needs: BTreeSet<Need> = running.flat_map(|it| tiers::needs_of(&it.path)).collect();
-        for need in needs {
-            tools::step(&format!("{need:?}"), || need.prepare(self.pages))?;
-        }
-        let runner: &[&str] = match tools::is_installed("cargo-nextest") {
-            true => &["nextest", "run"],
-            false => &["test"],
-        };
-        let mut command = tools::cargo(runner)?;
-        tools::cache_downloads(&mut command)?
-            .args(["--no-fail-fast", "--locked"])
-            .args(&self.targets)
-            .args(["--", "--exact"])
-            .args(tests.iter().map(|test| test.name()));
+        prepare(&(&needs - &self.early_needs), self.pages)?;
+        let mut variables = Vec::new();
         if self.has_short_models {
-            command.envs(SHORT_MODELS);
+            variables.extend(SHORT_MODELS);
         }
-        tools::step("tests", || {
-            let status = command.status().context("cannot start cargo")?;
-            ensure!(status.success(), "tests failed");
-            Ok(())
-        })
+        variables.extend(
+            self.variables
+                .iter()
+                .map(|(name, value)| (&**name, &**value)),
+        );
+        let names: Vec<&str> = tests.iter().map(|test| test.name()).collect();
+        tools::step("tests", || runner::run(&self.targets, &names, &variables))
     }
 }
 
@@ -234,6 +259,7 @@ mod tests {
             tier,
             ci,
             all: false,
+            env: Vec::new(),
         };
         for (test, expected) in [
             ("e2e::pi::runs", [true, false, true]),

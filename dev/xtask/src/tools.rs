@@ -4,14 +4,16 @@ use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::thread;
-use std::time::Instant;
 
 use anyhow::{Context, Result, ensure};
+use build_pages::RELEASE_PAGES_TARGET;
 pub(crate) use build_pages::{NPM, WASM_TARGET};
 use devenv::artifacts::{packages_directory, venv_program};
 pub(crate) use devenv::artifacts::{root, target_dir};
 use devenv::{BrowserKind, forget_package, is_root, postgres_programs};
 use sha2::{Digest, Sha256};
+
+pub(crate) use crate::phases::step;
 
 pub(crate) const PYTHON: &str = if cfg!(windows) { "python" } else { "python3" };
 
@@ -32,7 +34,8 @@ pub(crate) fn cargo<S: AsRef<OsStr>>(arguments: impl IntoIterator<Item = S>) -> 
     command
         .args(arguments)
         .current_dir(root())
-        .env("CARGO_TARGET_DIR", target_dir()?);
+        .env("CARGO_TARGET_DIR", target_dir()?)
+        .env(RELEASE_PAGES_TARGET, target_dir()?);
     forget_package(&mut command);
     Ok(command)
 }
@@ -91,15 +94,6 @@ pub(crate) fn exec(command: &mut Command) -> Result<()> {
     }
 }
 
-/// Runs one step of several and says how long it took.
-pub(crate) fn step<T>(name: &str, work: impl FnOnce() -> Result<T>) -> Result<T> {
-    println!("== {name}");
-    let start = Instant::now();
-    let value = work().with_context(|| format!("step failed: {name}"))?;
-    println!("== {name}: {:.1} s", start.elapsed().as_secs_f64());
-    Ok(value)
-}
-
 /// Runs two tasks at once, and returns the value of `main`. Its error comes first if both fail.
 pub(crate) fn beside<T>(
     background: impl FnOnce() -> Result<()> + Send,
@@ -153,20 +147,14 @@ pub(crate) fn ensure_browser(kind: BrowserKind) -> Result<Option<PathBuf>> {
     Ok(kind.find())
 }
 
-/// Installs Node.js and npm with apt if they are missing and we are root.
+/// Fails without a recent Node.js and npm. Debian's packages are too old to be of help.
 pub(crate) fn require_node() -> Result<()> {
-    let has_node = is_installed("node") || (install("nodejs")? && is_installed("node"));
     ensure!(
-        has_node && ensure_npm()?,
+        is_installed("node") && is_installed(NPM),
         "the Python runtime is built with Node.js {} or later and npm: install them",
         build_pages::OLDEST_NODE
     );
     build_pages::check_node_version().map_err(anyhow::Error::msg)
-}
-
-/// Installs npm if it is missing and we can. Returns whether it is available.
-pub(crate) fn ensure_npm() -> Result<bool> {
-    Ok(is_installed(NPM) || (install("npm")? && is_installed(NPM)))
 }
 
 /// Installs the locked dependencies of the npm package in `directory` if they are missing.
@@ -174,11 +162,7 @@ pub(crate) fn ensure_node_modules(directory: &Path) -> Result<()> {
     if directory.join("node_modules/.package-lock.json").exists() {
         return Ok(());
     }
-    ensure!(
-        ensure_npm()?,
-        "{} needs npm: install it",
-        directory.display()
-    );
+    require_node()?;
     let mut npm = Command::new(NPM);
     npm.args(["ci", "--ignore-scripts", "--no-audit", "--no-fund"]);
     run(npm.current_dir(directory))

@@ -60,7 +60,6 @@ mod low_disk;
 mod map;
 mod memory_use;
 mod mixed_fleet;
-mod newest_tools;
 mod nodes;
 mod odd_devices;
 mod oldest_browsers;

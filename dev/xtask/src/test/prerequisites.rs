@@ -6,8 +6,8 @@ use devenv::BrowserKind;
 use devenv::artifacts::{PYTHON_VERSIONS, RECOMMENDED_PYTHON, trunk_directory};
 
 use crate::{
-    axe, clients, cross, debian_browsers, deploy_matrix, interpreters, newest_tools,
-    oldest_browsers, package, python_wheels, tools, wasm, windows_python,
+    axe, clients, cross, debian_browsers, deploy_matrix, interpreters, oldest_browsers, package,
+    python_wheels, tools, wasm, windows_python,
 };
 
 /// A prerequisite of a test. The variants are prepared in order, so that system packages precede downloads and builds.
@@ -50,8 +50,6 @@ pub(super) enum Need {
     Axe,
     Wheels,
     Pages,
-    /// A second build of the pages, by the newest Rust and Node.js.
-    NewestPages,
     WasmCheck,
     /// Wine, and a Python for Windows.
     WindowsPython,
@@ -68,8 +66,6 @@ impl Need {
             Some("need root, to mount disks or create machines")
         } else if self == Self::WindowsPython && !windows_python::is_available() {
             Some("need Wine and micromamba, on Linux for x86-64")
-        } else if self == Self::NewestPages && !newest_tools::is_available() {
-            Some("need micromamba, which fetches the newest Rust and Node.js")
         } else if self == Self::OldWebKit && !debian_browsers::is_available(BrowserKind::OldWebKit)
         {
             Some("need WebKit 2.38, on Debian 12 for x86-64")
@@ -80,6 +76,14 @@ impl Need {
         } else {
             None
         }
+    }
+
+    /// Whether it is only downloaded and installed, so that it can be prepared beside a build.
+    pub(super) fn is_download(self) -> bool {
+        !matches!(
+            self,
+            Self::Trunk | Self::Pages | Self::WasmCheck | Self::Wine | Self::Arm
+        )
     }
 
     pub(super) fn prepare(self, pages: Mode) -> Result<()> {
@@ -129,7 +133,6 @@ impl Need {
             Self::Axe => axe::ensure(),
             Self::Wheels => clients::ensure().and_then(|()| python_wheels::ensure()),
             Self::Pages => wasm::build(pages),
-            Self::NewestPages => newest_tools::build_pages(),
             Self::WasmCheck => wasm::build_check(),
             Self::WindowsPython => windows_python::ensure(),
             Self::Wine => cross::build_windows(),

@@ -5,6 +5,8 @@
 //! gets the highest tier and all prerequisites of the rows that match it. A row that matches nothing is an error, so
 //! renames cannot go unnoticed.
 
+use std::collections::BTreeSet;
+
 use super::prerequisites::Need;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, clap::ValueEnum)]
@@ -51,7 +53,6 @@ const ROWS: &[Row] = {
         (&["e2e::clients::oldest_python"], Extended, &[OldestPython]),
         (&["*::windows_python"], Extended, &[Wheels, WindowsPython]),
         (&["e2e::up::awake"], Extended, &[DBus, Systemd]),
-        (&["e2e::newest_tools"], Extended, &[Wheels, NewestPages]),
         (&["installer::service::tests::systemd"], Extended, &[Systemd]),
 
         (&["e2e::layers", "e2e::endurance", "affinity", "liars", "package", "bench"], Full, &[]),
@@ -224,6 +225,14 @@ pub(super) fn is_quick(test: &str) -> bool {
 
 pub(super) fn needs_of(test: &str) -> impl Iterator<Item = Need> {
     rows_of(test).flat_map(|row| row.2).copied()
+}
+
+/// Returns the prerequisites of `tier` and of the tiers below it, which are known before any test is built.
+pub(super) fn needs_up_to(tier: Tier) -> BTreeSet<Need> {
+    let can_run = |needs: &&[Need]| needs.iter().all(|need| need.unavailable().is_none());
+    let rows = ROWS.iter().filter(|row| row.1 <= tier);
+    let needs = rows.map(|row| row.2).filter(can_run);
+    needs.flatten().copied().collect()
 }
 
 /// Returns the module paths of this file that contain none of `tests`, which are those of the crates that `tier` builds.
