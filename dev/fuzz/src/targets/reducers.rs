@@ -52,7 +52,7 @@ pub(super) fn fold(reducer: &Reducer, results: &[ShardResult]) {
     let (reversed, _) = folded(&mut results.iter().enumerate().rev());
     assert!(state == reversed || !is_whole, "{reducer:?}");
     let _ = reducer.aggregate(&state);
-    let stored = postcard::to_stdvec(&state).expect("states can be written");
+    let stored = postcard::to_vec(&state).expect("states can be written");
     assert!(stored.len() <= reducer.max_bytes().max(MAX_REDUCER_STATE_BYTES));
     // Compare states rather than bytes: a zero sum may have several encodings.
     let read: ReducerState = postcard::from_bytes(&stored).expect("states can be read");
