@@ -19,10 +19,10 @@ pub use node::{OLDEST_NODE, check_node_version};
 pub const WASM_TARGET: &str = "wasm32-unknown-unknown";
 
 /// rustc's flags for all code that volunteers' browsers run. They name its WebAssembly features, because rustc's default
-/// set grows from release to release. The pages leave reference types unused, which Chromium has only from 96.
+/// set grows from release to release. It already has reference types, which Chromium has only from 96.
 pub const WASM_FEATURES: [&str; 2] = [
     "-Ctarget-cpu=mvp",
-    "-Ctarget-feature=+bulk-memory,+multivalue,+mutable-globals,+nontrapping-fptoint,+reference-types,+sign-ext",
+    "-Ctarget-feature=+bulk-memory,+multivalue,+mutable-globals,+nontrapping-fptoint,+sign-ext",
 ];
 
 /// Directory for the page build, next to cargo's profile directories.

@@ -73,8 +73,8 @@ fn bind(name: &str, program: &Path, directory: &Path) -> Result<()> {
         .with_context(|| format!("cannot bind {}", program.display()))
 }
 
-/// Withdraws a module's permission to use reference types, which Chromium has only from 96. rustc grants it in the
-/// section `target_features` of an unstripped module, and wasm-bindgen would take it up.
+/// Withdraws a module's permission to use reference types, which Chromium has only from 96. The precompiled
+/// standard library grants it in the section `target_features`, and wasm-bindgen would take it up.
 fn without_reference_types(mut module: Vec<u8>) -> Vec<u8> {
     const ENTRY: &[u8] = b"+\x0freference-types";
     if let Some(at) = module.windows(ENTRY.len()).rposition(|it| it == ENTRY) {

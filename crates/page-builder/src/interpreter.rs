@@ -38,7 +38,7 @@ const SCRIPTS: [&str; 9] = [
     "wasm-editor.mjs",
 ];
 
-const FLAGS: [&str; 10] = [
+const FLAGS: [&str; 11] = [
     "--edition=2024",
     "--crate-name=fast_loop",
     "--crate-type=cdylib",
@@ -46,6 +46,8 @@ const FLAGS: [&str; 10] = [
     "-Ccodegen-units=1",
     "-Cpanic=abort",
     "-Clto",
+    // Pyodide needs these anyway. LLVM inlines `core` only into code that has all of its features.
+    "-Ctarget-feature=+reference-types",
     // Its loops have a few iterations, and their unrolled copies would take registers.
     "-Cllvm-args=-unroll-runtime=false",
     // Its functions use Pyodide's stack.

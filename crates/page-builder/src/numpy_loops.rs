@@ -18,7 +18,7 @@ const VARIANTS: [(&str, &str); 2] = [
     ("numpy-loops-simd.wasm", "+simd128"),
 ];
 
-const FLAGS: [&str; 11] = [
+const FLAGS: [&str; 12] = [
     "--edition=2024",
     "--crate-name=numpy_loops",
     "--crate-type=cdylib",
@@ -28,6 +28,8 @@ const FLAGS: [&str; 11] = [
     "-Cstrip=symbols",
     // This also recompiles `core`, which is not shipped as position-independent code.
     "-Clto",
+    // Pyodide needs these anyway. LLVM inlines `core` only into code that has all of its features.
+    "-Ctarget-feature=+reference-types",
     "-Crelocation-model=pic",
     "-Clink-arg=--allow-undefined",
     "-Clink-arg=-shared",
