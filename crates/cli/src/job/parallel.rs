@@ -5,6 +5,8 @@
 
 mod arguments;
 mod changes;
+mod expansions;
+mod interpreter;
 mod layout;
 mod results;
 mod task;
@@ -26,13 +28,12 @@ use crate::job::{device_path, discovery, input, trial};
 use crate::terminal::failure::Failure;
 use crate::terminal::{interrupt, output};
 pub(crate) use arguments::{ParallelArgs, rearranged};
+pub(crate) use interpreter::is_script;
 use layout::Layout;
 use results::Policy;
 use task::{Recipe, Task};
 use template::Template;
 
-const INTERPRETERS: [&str; 3] = ["python", "python3", "node"];
-const SCRIPT_EXTENSIONS: [&str; 7] = ["py", "js", "mjs", "cjs", "ts", "mts", "cts"];
 /// Python's own files are in the root. WASI has no working directory but the root, and neither has Node's `fs`.
 const PYTHON_DIRECTORY: &str = "/work";
 
@@ -47,12 +48,8 @@ pub(crate) fn map(
     let (command, sources) = words.split_at(arguments::first_separator(words));
     let typed = args.program.as_deref().unwrap_or_default();
     let mut template = Template::parse(typed, command, options.quote)?;
-    let mut program = template.take_program()?;
-    if INTERPRETERS.contains(&program.as_str()) {
-        program = template.take_program()?;
-    }
+    let program = interpreter::take_program(&mut template)?;
     template.complete(args.command.has_stdin());
-    check_program(&program)?;
     let rows = values::read(options, sources)?;
     run(args, program, template, &rows, output, server)
 }
@@ -68,25 +65,6 @@ pub(crate) fn run_once(
     run(args, program, template, &[Vec::new()], output, server)
 }
 
-fn has_extension(program: &str, extensions: &[&str]) -> bool {
-    let extension = Path::new(program).extension().unwrap_or_default();
-    (extensions.iter()).any(|it| extension.eq_ignore_ascii_case(it))
-}
-
-/// Returns whether a program is Python or JavaScript.
-pub(crate) fn is_script(program: &str) -> bool {
-    has_extension(program, &SCRIPT_EXTENSIONS)
-}
-
-fn check_program(program: &str) -> Result<(), Failure> {
-    match is_script(program) || has_extension(program, &["wasm"]) {
-        true => Ok(()),
-        false => Err(Failure::usage(output::one_line(&format!(
-            "Devices cannot run {program}. Name a .py, .js or .ts script, or a .wasm build of the program for WASI preview 1"
-        )))),
-    }
-}
-
 fn run(
     mut args: ProgramArgs,
     path: String,
@@ -95,7 +73,7 @@ fn run(
     output: Option<&str>,
     server: &ServerArgs,
 ) -> Result<(), Failure> {
-    let is_python = has_extension(&path, &["py"]);
+    let is_python = interpreter::is_python(&path);
     let directory = if is_python { PYTHON_DIRECTORY } else { "/" };
     let flags = args.take_command_flags()?;
     let recipe = Recipe::new(directory, template, &flags.files, &flags.collect)?;

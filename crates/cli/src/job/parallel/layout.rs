@@ -110,7 +110,7 @@ impl Layout {
     /// a word such as `build` or `.` often means something else, and volunteers can read all that is sent.
     pub(super) fn add_word(&mut self, word: &str, is_value: bool) -> Result<(), Failure> {
         let local = Path::new(word);
-        if word.is_empty() || STREAMS.iter().any(|it| word.starts_with(it)) {
+        if word.is_empty() || is_stream(word) {
             return Ok(());
         }
         match fs::metadata(local) {
@@ -180,6 +180,10 @@ impl Layout {
                 .map_or(Ok(()), |it| check_collision(it, file))
         })
     }
+}
+
+pub(super) fn is_stream(path: &str) -> bool {
+    STREAMS.iter().any(|it| path.starts_with(it))
 }
 
 fn is_same(one: &LocalFile, other: &LocalFile) -> bool {

@@ -5,11 +5,11 @@ use std::path::{Component, Path, PathBuf};
 
 use glob::{MatchOptions, Pattern};
 
-use super::layout::{Layout, LocalFile, Version};
+use super::layout::{Layout, LocalFile, Version, is_stream};
 use super::template::{Template, Word};
 use crate::connection::upload::unreadable;
 use crate::job::device_path;
-use crate::job::input::expand;
+use crate::job::input::{expand, normalised};
 use crate::terminal::failure::Failure;
 use crate::terminal::output;
 
@@ -118,6 +118,7 @@ impl Recipe {
         values: &[String],
         shared: &Layout,
     ) -> Result<Task, Failure> {
+        self.template.check(number, values)?;
         let mut layout = Layout::new(self.directory);
         let mut arguments = Vec::new();
         for word in &self.template.words {
@@ -142,14 +143,8 @@ impl Recipe {
             }
             layout.share(path, Path::new(path))?;
         }
-        let stdout = self.template.stdout.as_ref().map(|word| {
-            let local = PathBuf::from(path_of(word));
-            LocalFile {
-                version: Version::of(&local),
-                local,
-                is_writable: true,
-            }
-        });
+        let stdout = self.template.stdout.as_ref().map(path_of);
+        let stdout = stdout.map(|it| redirected(&it, &layout)).transpose()?;
         let escaped = Vec::from_iter(values.iter().map(|it| Pattern::escape(it)));
         let mut collected = Vec::new();
         for word in &self.collect {
@@ -167,6 +162,36 @@ impl Recipe {
             collected,
             layout,
         })
+    }
+}
+
+/// Returns the file after `>`. `layout` has the other files of its command line.
+fn redirected(path: &str, layout: &Layout) -> Result<LocalFile, Failure> {
+    let local = PathBuf::from(path);
+    let parent = local.parent().filter(|it| *it != Path::new(""));
+    let named = layout.files.get(&layout.resolve(path));
+    let problem = if path == "/dev/null" {
+        None
+    } else if is_stream(path) || local.exists() && !local.is_file() {
+        Some("it is not a regular file")
+    } else if path.is_empty() || parent.is_some_and(|it| !it.is_dir()) {
+        Some("there is no such directory; create it first")
+    } else if named
+        .is_some_and(|it| it.version.is_some() && normalised(&it.local) == normalised(&local))
+    {
+        Some("a shell would empty it before the program reads it; give the output another name")
+    } else {
+        None
+    };
+    match problem {
+        Some(problem) => Err(Failure::usage(output::one_line(&format!(
+            "> {path}: {problem}"
+        )))),
+        None => Ok(LocalFile {
+            version: Version::of(&local),
+            local,
+            is_writable: true,
+        }),
     }
 }
 

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use super::expansions::{OPAQUE, expansion_in, is_descriptor, survives_quotes};
 use crate::terminal::failure::Failure;
 use crate::terminal::output;
 
@@ -38,6 +39,10 @@ pub(super) struct Template {
     /// The paths after `<` and `>`.
     pub(super) stdin: Option<Word>,
     pub(super) stdout: Option<Word>,
+    /// The placeholders between quotes, each with its quote.
+    quoted: Vec<(Part, char)>,
+    /// The words directly before `<` or `>`.
+    touching: Vec<Word>,
 }
 
 fn base_name(path: &str) -> &str {
@@ -64,15 +69,22 @@ fn placeholder(text: &str) -> Result<Option<(Part, usize)>, Failure> {
         return Ok(None);
     };
     let suffix = inner.trim_start_matches(|it: char| it.is_ascii_digit() || it == '-');
-    if inner == "%" || (suffix.starts_with('=') && text.contains("=}")) {
+    let digits = &inner[..inner.len() - suffix.len()];
+    let (position, suffix) = match digits {
+        "" => (Some(0), suffix),
+        digits => (digits.parse().ok(), suffix.trim_ascii_start()),
+    };
+    let is_unsupported = match suffix {
+        "%" => true,
+        "#" => !digits.is_empty(),
+        suffix if suffix.starts_with('=') => text.contains("=}"),
+        _ => position == Some(0) && digits.len() > 1,
+    };
+    if position.is_some() && is_unsupported {
         return Err(Failure::usage(output::one_line(&format!(
             "{{{inner}}} is not supported. The placeholders are {{}}, {{.}}, {{/}}, {{//}}, {{/.}}, {{#}}, and {{1}}, {{1.}} and so on"
         ))));
     }
-    let position = match &inner[..inner.len() - suffix.len()] {
-        "" => Some(0),
-        digits => digits.parse().ok(),
-    };
     let selector = SELECTORS.iter().find(|(name, _)| *name == suffix);
     let part = match position.zip(selector) {
         Some((position, (_, selector))) => Some(Part::Value(position, *selector)),
@@ -176,9 +188,13 @@ impl Template {
     /// Adds the words and redirections of a line that ends with a space.
     fn split(&mut self, mut rest: &str) -> Result<(), Failure> {
         let (mut word, mut quote, mut redirection) = (Word::default(), None, None);
+        // The word as a shell sees it when it looks for expansions.
+        let mut bare = String::new();
         while let Some(first) = rest.chars().next() {
             if let Some((part, length)) = placeholder(rest)? {
+                self.quoted.extend(quote.map(|it| (part.clone(), it)));
                 word.push(part);
+                bare.push(OPAQUE);
                 rest = &rest[length..];
                 continue;
             }
@@ -188,29 +204,34 @@ impl Template {
                 (None, '\'' | '"') => {
                     quote = Some(first);
                     word.push(Part::Text(String::new()));
+                    bare.push(OPAQUE);
                 }
                 // On Windows it separates the parts of a path.
                 (None, '\\') if cfg!(windows) => word.push(Part::Text("/".into())),
+                (None | Some('"'), '\\') if rest.starts_with('\n') => rest = &rest[1..],
+                (None, '\\') if rest == " " || placeholder(rest)?.is_some() => {
+                    return Err(needs_shell("a \\ before a value or at its end"));
+                }
                 (None | Some('"'), '\\')
                     if quote.is_none() || rest.starts_with(['"', '\\', '$', '`']) =>
                 {
                     let mut characters = rest.chars();
                     word.push(Part::Text(String::from_iter(characters.next())));
-                    rest = Some(characters.as_str())
-                        .filter(|it| !it.is_empty())
-                        .unwrap_or(" ");
+                    bare.push(OPAQUE);
+                    rest = characters.as_str();
                 }
-                (None, '>') if matches!(word.constant(), Some("1" | "2")) => {
-                    return Err(needs_shell("a redirection by number"));
+                (None, '<' | '>') if is_descriptor(&bare) => {
+                    return Err(needs_shell(&format!("the redirection {bare}{first}")));
                 }
                 (None, ' ' | '\t' | '<' | '>') => {
+                    if let Some(syntax) = expansion_in(&std::mem::take(&mut bare)) {
+                        return Err(needs_shell(syntax));
+                    }
+                    if !first.is_whitespace() && word.constant().is_none() {
+                        self.touching.push(word.clone());
+                    }
                     if !word.0.is_empty() {
-                        let word = std::mem::take(&mut word);
-                        match redirection.take() {
-                            Some('<') => self.stdin = Some(word),
-                            Some(_) => self.stdout = Some(word),
-                            None => self.words.push(word),
-                        }
+                        self.add(std::mem::take(&mut word), redirection.take())?;
                     }
                     if !first.is_whitespace()
                         && let Some(before) = redirection.replace(first)
@@ -225,7 +246,10 @@ impl Template {
                 (None, _) if SHELL_SYNTAX.contains(first) => {
                     return Err(needs_shell(&first.to_string()));
                 }
-                _ => word.push(Part::Text(first.into())),
+                _ => {
+                    word.push(Part::Text(first.into()));
+                    bare.extend(quote.is_none().then_some(first));
+                }
             }
         }
         match quote.or(redirection) {
@@ -234,6 +258,53 @@ impl Template {
             ))),
             None => Ok(()),
         }
+    }
+
+    fn add(&mut self, word: Word, redirection: Option<char>) -> Result<(), Failure> {
+        let Some(sign) = redirection else {
+            self.words.push(word);
+            return Ok(());
+        };
+        let path = match sign {
+            '<' => &mut self.stdin,
+            _ => &mut self.stdout,
+        };
+        match path.replace(word) {
+            Some(_) => Err(needs_shell(&format!("a second {sign}"))),
+            None => Ok(()),
+        }
+    }
+
+    /// Fails for values with which a shell would read the command differently.
+    pub(super) fn check(&self, number: usize, values: &[String]) -> Result<(), Failure> {
+        let refused = |text: String| Err(Failure::usage(output::one_line(&text)));
+        for (part, quote) in &self.quoted {
+            let texts = Word(vec![part.clone()]).expand(number, values);
+            if texts.len() > 1 || !texts.iter().all(|it| survives_quotes(it, *quote)) {
+                return refused(format!(
+                    "A placeholder is between {quote} quotes, where GNU parallel and a shell would garble '{}'. \
+                     Remove those quotes: each value stays one argument without them",
+                    texts.join(" ")
+                ));
+            }
+        }
+        for word in &self.touching {
+            if let Some(text) = (word.expand(number, values).pop()).filter(|it| is_descriptor(it)) {
+                return refused(format!(
+                    "A shell would read {text} directly before < or > as a descriptor; put a space between them"
+                ));
+            }
+        }
+        for word in self.stdin.iter().chain(&self.stdout) {
+            let count = word.expand(number, values).len();
+            if count != 1 {
+                return refused(format!(
+                    "A redirection needs one file, but gets {count} for the values '{}'; choose one with {{1}}",
+                    values.join(" ")
+                ));
+            }
+        }
+        Ok(())
     }
 
     pub(super) fn take_program(&mut self) -> Result<String, Failure> {
@@ -258,6 +329,62 @@ impl Template {
         let mut words = self.words.iter().chain(&self.stdin).chain(&self.stdout);
         if words.all(|it| it.constant().is_some()) {
             self.words.push(all);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn arguments(command: &str, value: &str) -> Result<Vec<String>, String> {
+        let values = Vec::from_iter(value.split('\t').map(String::from));
+        let template = Template::parse("tool.wasm", &[command.into()], false);
+        let template = template.map_err(Failure::into_text)?;
+        template.check(1, &values).map_err(Failure::into_text)?;
+        let words = template.words.iter().skip(1);
+        Ok(words.flat_map(|it| it.expand(1, &values)).collect())
+    }
+
+    #[test]
+    fn what_bash_would_read_differently_is_refused_by_name() {
+        for (command, value, name) in [
+            ("{}_R{1,2}.fq", "a", "{a,b}"),
+            ("{'x',{}}", "a", "{a,b}"),
+            ("{1..{}}", "3", "{1..3}"),
+            ("{}_R[12].fq", "a", "wildcard"),
+            ("of=~/x", "a", "has ~"),
+            ("path=a:~", "a", "has ~"),
+            ("3>log", "a", "3>"),
+            ("0<{}", "a", "0<"),
+            ("{fd}>log", "a", "{fd}>"),
+            ("{}>log", "7", "descriptor"),
+            ("> a > b", "a", "second >"),
+            ("> {}", "a\tb", "gets 2"),
+            (r#""{}""#, "a:b", "between \" quotes"),
+            ("'{}'", "a b", "between ' quotes"),
+            (r"\{}", "a", r"a \ before"),
+            (r"a\", "a", r"a \ before"),
+            ("{1#}", "a", "{1#} is not supported"),
+        ] {
+            let error = arguments(command, value).unwrap_err();
+            assert!(error.contains(name), "{command}: {error}");
+        }
+    }
+
+    #[test]
+    fn what_bash_leaves_alone_reaches_the_program() {
+        for (command, expected) in [
+            (r#"'{1,2}' {1\,2} "[1]" \[1]"#, "{1,2}|{1,2}|[1]|[1]"),
+            ("{a} {..} a[ ] [] {},{}", "{a}|{..}|a[|]|[]|v.x,v.x"),
+            ("--to=~ a~ a='~'", "--to=~|a~|a=~"),
+            (r#""3">log"#, "3"),
+            ("{}>log", "v.x"),
+            (r#""{}" '{.}' {1 .}"#, "v.x|v|v"),
+            ("a\\\nb", "ab"),
+        ] {
+            let found = arguments(command, "v.x").map(|it| it.join("|"));
+            assert_eq!(found.as_deref(), Ok(expected), "{command}");
         }
     }
 }

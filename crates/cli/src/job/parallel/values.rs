@@ -15,6 +15,9 @@ use crate::terminal::output;
 /// This machine keeps about a kilobyte for each command line until its result has arrived.
 const MAX_ROWS: usize = 1_000_000;
 
+/// The characters that GNU parallel trims from a column.
+const SPACES: [char; 6] = [' ', '\t', '\n', '\x0b', '\x0c', '\r'];
+
 /// The values of one command line.
 type Row = Vec<String>;
 
@@ -23,9 +26,14 @@ pub(super) fn read(options: &ParallelArgs, mut words: &[String]) -> Result<Vec<R
     let end = if options.null { '\0' } else { '\n' };
     let colsep = options.colsep.as_deref().map(separator).transpose()?;
     let rows_in = |text: &str| {
-        Vec::from_iter(text.split_terminator(end).map(|value| match &colsep {
-            Some(colsep) => value.split(colsep).map(|it| it.trim().into()).collect(),
-            None => vec![as_on_device(value)],
+        Vec::from_iter(text.split_terminator(end).map(|value| {
+            match &colsep {
+                Some(colsep) => value
+                    .split(colsep)
+                    .map(|it| it.trim_matches(SPACES).into())
+                    .collect(),
+                None => vec![as_on_device(value)],
+            }
         }))
     };
     let mut sources = Vec::new();
@@ -33,6 +41,11 @@ pub(super) fn read(options: &ParallelArgs, mut words: &[String]) -> Result<Vec<R
         sources.push(rows_in(&text_of(path)?));
     }
     while let Some((kind, rest)) = words.split_first() {
+        if kind.ends_with('+') && !options.arg_file.is_empty() {
+            return Err(Failure::usage(format!(
+                "{kind} cannot be combined with -a, because GNU parallel then links other sources; write `:::: FILE` for `-a FILE`"
+            )));
+        }
         let (list, later) = rest.split_at(first_separator(rest));
         let texts: Result<Vec<_>, _> = match kind.starts_with("::::") {
             true => list.iter().map(|path| text_of(path)).collect(),
@@ -120,18 +133,26 @@ fn separator(typed: &str) -> Result<String, Failure> {
 }
 
 fn linked(left: Vec<Row>, right: Vec<Row>) -> Vec<Row> {
-    let pairs = left.into_iter().zip(right);
+    if left.is_empty() && right.is_empty() {
+        return Vec::new();
+    }
+    let pairs = filled(left).into_iter().zip(filled(right));
     pairs.map(|(left, right)| [left, right].concat()).collect()
 }
 
-fn combined(mut sources: Vec<Vec<Row>>) -> Result<Vec<Row>, Failure> {
+/// Beside other sources, an empty one counts as one empty value.
+fn filled(source: Vec<Row>) -> Vec<Row> {
+    match source.is_empty() {
+        true => vec![vec![String::new()]],
+        false => source,
+    }
+}
+
+fn combined(sources: Vec<Vec<Row>>) -> Result<Vec<Row>, Failure> {
     if sources.iter().all(Vec::is_empty) {
         return Ok(Vec::new());
     }
-    // Beside other sources, an empty one counts as one empty value.
-    for source in sources.iter_mut().filter(|it| it.is_empty()) {
-        source.push(vec![String::new()]);
-    }
+    let sources = Vec::from_iter(sources.into_iter().map(filled));
     let count = sources.iter().map(Vec::len).fold(1, usize::saturating_mul);
     if count > MAX_ROWS {
         return Err(Failure::usage(format!(
