@@ -1,5 +1,6 @@
 // The `Math` of checked jobs against the engine's own.
 import assert from 'node:assert/strict';
+import { hash } from 'node:crypto';
 import fs from 'node:fs';
 import { test } from 'node:test';
 import vm from 'node:vm';
@@ -47,6 +48,15 @@ test('each function agrees with the engine at all magnitudes, inside its domain 
       }
     }
   }
+});
+
+test('results keep the bits of earlier releases, with whose stored results they are compared', () => {
+  const { portable } = install();
+  // Only exact operations make the arguments, so that they are the same in every engine.
+  const sizes = [];
+  for (let size = 1e-300; size < 1e300; size *= size > 1e-9 && size < 1e4 ? 1.003 : 7.1) sizes.push(size, -size);
+  const results = ROUNDED.toSorted().flatMap((name) => sizes.map((x, index) => portable[name](x, 0.37 * (index % 23) - 4)));
+  assert.equal(hash('sha256', results.join()), 'c0762e1aaef0de9217e6bbc281f683fec55bed4abb070025cabc2c9b7dd1e337');
 });
 
 test('results that have an exact value get it', () => {
