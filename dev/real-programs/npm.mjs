@@ -103,7 +103,7 @@ export default [
     import initSqlJs from 'sql.js';
     const SQL = await initSqlJs({ locateFile: (file) => 'https://sql.js.org/dist/' + file });
     export default () => new SQL.Database().exec('select 6 * 7')[0].values[0];`),
-  library('pdfjs-dist@4.10.38 pdf-lib@1.17.1', 'Hello', `
+  library('pdfjs-dist@6.5.438 pdf-lib@1.17.1', 'Hello', `
     import { PDFDocument } from 'pdf-lib';
     import { getDocument } from 'pdfjs-dist/legacy/build/pdf.mjs';
     export default async () => {
@@ -112,7 +112,7 @@ export default [
       const pdf = await getDocument({ data: await written.save() }).promise;
       return (await (await pdf.getPage(1)).getTextContent()).items.map((item) => item.str);
     };`),
-  library('@jsquash/jpeg@1.6.0', [16, 8], `
+  library('@jsquash/jpeg@2.2.0', [16, 8], `
     import { decode, encode } from '@jsquash/jpeg';
     export default async () => {
       const { width, height } = await decode(await encode(new ImageData(16, 8)));

@@ -2,9 +2,11 @@
 //
 //   npm install
 //   cluster map extract.js --input documents --output texts --output-name '{stem}.txt'
-import { GlobalWorkerOptions, getDocument } from 'pdfjs-dist';
+//
+// The library's default build runs only in the newest browsers, so this imports the legacy build.
+import { GlobalWorkerOptions, getDocument } from 'pdfjs-dist/legacy/build/pdf.mjs';
 
-GlobalWorkerOptions.workerSrc = new URL('pdfjs-dist/build/pdf.worker.min.mjs', import.meta.url).href;
+GlobalWorkerOptions.workerSrc = new URL('pdfjs-dist/legacy/build/pdf.worker.min.mjs', import.meta.url).href;
 
 // Without its character maps, PDF.js drops Chinese, Japanese and Korean text.
 const CHARACTER_MAPS = { cMapUrl: 'node_modules/pdfjs-dist/cmaps/', cMapPacked: true, useWorkerFetch: true };
@@ -19,6 +21,6 @@ export default async ({ file }) => {
     }
     return pages.join('\n\n');
   } finally {
-    await pdf.destroy();
+    await pdf.loadingTask.destroy();
   }
 };
