@@ -18,7 +18,7 @@ from . import imports, seeding, streams
 
 #: The modules that may draw entropy while they are imported, because no result depends on what they keep. The entropy
 #: is the same in every interpreter, so a generator that any other module kept would repeat its numbers in every slot.
-_HARMLESS_DRAWS = {
+HARMLESS_DRAWS = {
     'multiprocessing.process',  # The key that authenticates child processes, which devices do not have.
     'numpy.random.mtrand',  # The global generator, which `seeding` seeds for each program and shard.
     'scipy.stats._new_distributions',  # Samples in docstrings.
@@ -35,7 +35,7 @@ not_found: list[tuple[str, list[str]]] = []
 read_variables: dict[str, tuple[str, str | None]] = {}
 
 
-class _Counter:
+class Counter:
     """A count that JavaScript keeps."""
 
     def __init__(self, read: Callable[[], int]) -> None:
@@ -100,14 +100,14 @@ class _DeferredUploads:
             importlib.invalidate_caches()
 
     def close(self) -> None:
-        # See `_Counter.close`. A library may have kept a copy of `sys.meta_path`, or of `os.listdir`.
+        # See `Counter.close`. A library may have kept a copy of `sys.meta_path`, or of `os.listdir`.
         self._mount_if_uploaded = lambda _: None
 
 
-class _Watcher:
+class Watcher:
     """The last finder in `sys.meta_path`, and a wrapper around the execution of modules."""
 
-    def __init__(self, uploaded: set[str], entropy: _Counter, clock: _Counter) -> None:
+    def __init__(self, uploaded: set[str], entropy: Counter, clock: Counter) -> None:
         self.sought: set[str] = set()
         self.drawers: set[str] = set()
         #: Uploaded modules that may have kept the time, which would be stale in a restored interpreter.
@@ -158,7 +158,7 @@ class _Watcher:
 
     def problem(self) -> str | None:
         """Why the state after the imports must not be shared between jobs."""
-        if drawers := sorted(self.drawers - _HARMLESS_DRAWS):
+        if drawers := sorted(self.drawers - HARMLESS_DRAWS):
             return f'entropy was drawn by {", ".join(drawers)}'
         if self.clock_readers:
             return f'the clock was read by {", ".join(sorted(self.clock_readers))}'
@@ -168,7 +168,7 @@ class _Watcher:
 
 
 @contextlib.contextmanager
-def _noting_variables(watcher: _Watcher) -> Iterator[None]:
+def _noting_variables(watcher: Watcher) -> Iterator[None]:
     usual: Any = type(os.environ)
 
     class Noting(usual):  # type: ignore[misc]
@@ -203,8 +203,8 @@ def run(
     wheel. In these lists, names are separated by spaces.
     """
     uploads = _DeferredUploads(uploaded, mount_if_uploaded)
-    watcher = _Watcher(uploads.modules, _Counter(drawn_bytes), _Counter(clock_reads))
-    del mount_if_uploaded, drawn_bytes, clock_reads  # See `_Counter.close`.
+    watcher = Watcher(uploads.modules, Counter(drawn_bytes), Counter(clock_reads))
+    del mount_if_uploaded, drawn_bytes, clock_reads  # See `Counter.close`.
     sys.stdout, sys.stderr = (it.text() for it in streams.OUTPUT)
     seeding.reseed(0)
     imports.install(watcher.load)

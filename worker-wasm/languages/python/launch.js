@@ -48,6 +48,12 @@ function fixedRandom() {
   return () => (state = (Math.imul(state, 1664525) + 1013904223) >>> 0) / 2 ** 32;
 }
 
+/** Returns a source of entropy whose bytes are the same in every executor. */
+function fixedBytes() {
+  const random = fixedRandom();
+  return () => Math.floor(random() * 256);
+}
+
 /** The bytes behind `os.urandom`. */
 class Entropy {
   drawn = 0;
@@ -57,6 +63,24 @@ class Entropy {
     this.drawn += 1;
     return this.source();
   };
+}
+
+/**
+ * Counts the reads of the clocks until `stop` is called.
+ * @param {boolean | undefined} hidesTime
+ */
+function watchClocks(hidesTime) {
+  const [dateNow, performanceNow] = [Date.now, performance.now];
+  const clocks = { reads: 0, stop: () => void ([Date.now, performance.now] = [dateNow, performanceNow]) };
+  /** @type {(read: () => number) => () => number} */
+  const counted = (read) => () => {
+    clocks.reads += 1;
+    return read();
+  };
+  // The file system reads this clock too, and how often depends on the device's bytecode.
+  Date.now = counted(hidesTime ? () => HIDDEN_TIME_MS : dateNow);
+  performance.now = counted(performanceNow.bind(performance));
+  return clocks;
 }
 
 /**
@@ -286,42 +310,33 @@ class Launch {
    */
   runImports(python, recorder) {
     const { entropy, wheels } = this;
-    let [clockReads, hasSoughtData] = [0, false];
+    const clocks = watchClocks(this.hidesTime);
+    let hasSoughtData = false;
     const uploadedModules = () => [...wheels.moduleNames('uploaded')].join(' ');
     /** @param {string} name */
     const mountIfUploaded = (name) => {
       this.requests.add(name);
       if (!this.admitUploads(name)) return undefined;
       // New files get the time, which the importing module has not read.
-      const reads = clockReads;
+      const { reads } = clocks;
       recorder.noteFilesOf(() => wheels.mount(python));
-      clockReads = reads;
+      clocks.reads = reads;
       return uploadedModules();
     };
-    const [dateNow, performanceNow] = [Date.now, performance.now];
-    const random = fixedRandom();
-    /** @type {(read: () => number) => () => number} */
-    const counted = (read) => () => {
-      clockReads += 1;
-      return read();
-    };
-    entropy.source = () => Math.floor(random() * 256);
-    // The file system reads this clock too, and how often depends on the device's bytecode.
-    Date.now = counted(this.hidesTime ? () => HIDDEN_TIME_MS : dateNow);
-    performance.now = counted(performanceNow.bind(performance));
+    entropy.source = fixedBytes();
     const watches = [
       watchMissingEntries(python.FS.root, (name) => (hasSoughtData ||= name === 'data')),
       watchMissingEntries(directoryAt(python, SITE_PACKAGES), (name) => this.requests.add(name)),
     ];
     this.restartClock();
     try {
-      const counters = [() => entropy.drawn, () => clockReads];
+      const counters = [() => entropy.drawn, () => clocks.reads];
       const record = JSON.parse(python.pyimport('_cluster.early').run(this.names.join(' '), uploadedModules(), mountIfUploaded, ...counters));
       return hasSoughtData ? { ...record, problem: "an import has looked for the job's files" } : record;
     } finally {
       for (const stop of watches) stop();
       entropy.source = seededByte;
-      [Date.now, performance.now] = [dateNow, performanceNow];
+      clocks.stop();
     }
   }
 
