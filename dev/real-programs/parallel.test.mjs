@@ -5,6 +5,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { after, before, test } from 'node:test';
 
+import { leftoverScript, NODE } from '../e2e/python/leftovers.mjs';
 import { BIN, Harness, ROOT } from './harness.mjs';
 import { pipInstall, RESVG } from './wasi.mjs';
 
@@ -196,6 +197,32 @@ for (const [line, ours, hasTraceback] of SAME) {
     if (!hasTraceback) assert.equal(linesAmong(actual.stderr, expected.stderr), expected.stderr);
   });
 }
+
+for (let seed = 0; seed < Number(process.env.PROCESS_SEEDS ?? 1); seed += 1) {
+  test(`a Node script that leaves state behind does as a native process does, with seed ${seed}`, () => {
+    const { code, items } = leftoverScript(NODE, seed, 24);
+    harness.write('leftovers.cjs', code);
+    harness.write('leftovers.txt', items.map((it) => `${it.join(';')}\n`).join(''));
+    // An item's exit code is printed by its exit handler.
+    const line = `$P --colsep ';' node ${harness.path('leftovers.cjs')} {1} {2} {1}.open :::: ${harness.path('leftovers.txt')}`;
+    const [expected, actual] = [run(line, { P: 'parallel --keep-order' }), onCluster(line)];
+    assert.equal(actual.stdout, expected.stdout, actual.stderr);
+    assert.deepEqual(actual.files, expected.files);
+    assert.doesNotMatch(actual.stderr, /Uncaught/);
+  });
+}
+
+test('a Node script sees and changes shared files as it does natively, and leaves them to the next item', () => {
+  harness.write('shared.cjs', `const fs = require('fs');
+const attempt = (action) => { try { return action(); } catch (error) { return error.code; } };
+console.log(attempt(() => fs.rmdirSync('tables/2026')), fs.readFileSync('tables/july.csv', 'utf8'), fs.readdirSync('tables', { recursive: true }).sort());
+if (process.argv[2] === 'remove') fs.rmSync('tables', { recursive: true });
+if (process.argv[2] === 'rename') fs.renameSync('tables', 'moved');`);
+  const printed = run(`node ${harness.path('shared.cjs')}`).stdout;
+  const ran = onCluster(`$P --file tables --collect moved ${harness.path('shared.cjs')} ::: remove remove remove rename look look`);
+  assert.equal(ran.stdout, printed.repeat(6), ran.stderr);
+  assert.equal(ran.files['here/moved/2026/june.csv'][1], FILES['tables/2026/june.csv']);
+});
 
 const REFUSED = [
   ['$P -j4 $T show ::: a', 2, /no option -j4/],

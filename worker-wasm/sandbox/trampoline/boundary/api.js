@@ -9,7 +9,7 @@ export {
   decode, define, defineProperty, deleteProperty, eachOfMap, eachOfSet, encode, errorColumn, errorLine, errorMessage,
   freeze, G, getOwnPropertyDescriptor, getPrototypeOf, getter, imul, indexOf, isArray, isSecure, keys, kindOf,
   listLength, match, MathObject, NativePromise, nativeRandom, NativeSyntaxError, NativeTypeError, now,
-  ObjectPrototype, parse, preventDefault, readBytes, reader, readText, rejectionReason, removeListener, round,
+  ObjectPrototype, ownKeys, parse, preventDefault, readBytes, reader, readText, rejectionReason, removeListener, round,
   setNativeTimeout, sliceFile, sliceText, sortList, stopPropagation, stringify, tellFrame, textOf, textToBase64,
   TypedArray, uncurry, userAgent,
 } from './primordials.js';

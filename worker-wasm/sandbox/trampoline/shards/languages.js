@@ -22,6 +22,7 @@ import { restoredBytes, resumedFrom, saveCheckpoint } from '../environment/check
 import { setReads } from '../environment/clock.js';
 import { freshConsole } from '../environment/console.js';
 import { seedForLoading } from '../environment/random.js';
+import { keepRealm } from '../environment/realm-image.js';
 import { derivedFiles, keepSnapshot, takeTurn } from './derived.js';
 import { failed, fitting } from './outcomes.js';
 import { repeatsBefore } from './packs.js';
@@ -60,6 +61,7 @@ async function startRuntime(shared, mayCache) {
     hasCheckpoint: () => resumedFrom !== null,
     restored: restoredBytes,
     cached: (name) => derivedFiles?.[name],
+    keepRealm: () => keepRealm(job.filesByName),
   };
   const started = await awaitable(start(bytesIn(pack, begin), host));
   // Other keys will read what is derived, so nothing is kept once job code has run here.
@@ -111,6 +113,15 @@ export function runForeign(table, row, item) {
   if (typeof answer !== 'string') throw new NativeTypeError('the program has broken what runs it');
   foreign = run;
   return answered(answer);
+}
+
+/** Whether the runtime asks for the executor to be replaced. One that is broken starts again by itself. */
+export function isRuntimeSpent() {
+  try {
+    return foreign !== null && runtime.isSpent?.() === true;
+  } catch {
+    return true;
+  }
 }
 
 /** The growth of a runtime's memory after which it is reported again. */

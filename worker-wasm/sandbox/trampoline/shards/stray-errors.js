@@ -9,6 +9,7 @@ import {
 import { writeLine } from '../environment/console.js';
 import { claimForWorker } from '../environment/web/worker-errors.js';
 import { claimFault } from './compile.js';
+import { isNodeScript } from './processes.js';
 
 /** The browser reports a promise that is rejected with this after all that were rejected before. */
 const FENCE = freeze({ __proto__: null });
@@ -36,7 +37,7 @@ export function muteStrayErrors() {
     // The error of a worker, on its way through the program's listeners.
     if (!event.isTrusted) return;
     preventDefault(event);
-    if (!claimFault(event) && !claimForWorker(event, false)) writeLine('error', [errorMessage(event)], 0);
+    if (!claimFault(event) && !claimForWorker(event, false) && !isNodeScript()) writeLine('error', [errorMessage(event)], 0);
   });
   addListener(G, 'unhandledrejection', (/** @type {Event} */ event) => {
     preventDefault(event);
@@ -44,7 +45,7 @@ export function muteStrayErrors() {
     if (reason === FENCE) {
       stopPropagation(event);
       onFence?.();
-    } else if (!claimForWorker(event, true)) {
+    } else if (!claimForWorker(event, true) && !isNodeScript()) {
       writeLine('error', ['Uncaught (in promise)', reason], 0);
     }
   });

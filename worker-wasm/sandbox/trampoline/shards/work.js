@@ -18,6 +18,7 @@ import { foreign, loadForeign, reportMemory, runForeign } from './languages.js';
 import { load } from './load.js';
 import { failed, returned, succeeded } from './outcomes.js';
 import { varyRepeatedSeed } from './packs.js';
+import { endProcess, prepareProcesses } from './processes.js';
 import { program } from './program.js';
 import { addWarnings, isSpent, supervised } from './recovery.js';
 import { flush, FLUSH_MS, isFlushDue, reply } from './replies.js';
@@ -48,7 +49,10 @@ async function work() {
       postReport('overrun');
       continue;
     }
-    if (newJob !== null) await awaitable(load(newJob, newJob.hasItems ?? items !== null));
+    if (newJob !== null) {
+      await awaitable(load(newJob, newJob.hasItems ?? items !== null));
+      prepareProcesses();
+    }
     // Somebody only wants to know whether the code can run.
     if (count === 0 && !job.reportsReady) reply(0, program.error !== null ? failed(program.error, program.place) : succeeded('', null, null), 0);
     // For shards that wait: what is finished must not wait with them.
@@ -93,7 +97,7 @@ async function work() {
       if (job.mayStray) await awaitable(straysTold());
       const hasBuffers = bufferCount > 0;
       reply(table[row], result, ended - started);
-      if (isSpent(result.message)) {
+      if (isSpent(result.message) || !endProcess()) {
         // `isRunning` stays set, so that no later message starts a shard.
         postReport('spent');
         return flush();

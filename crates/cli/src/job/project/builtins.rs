@@ -20,11 +20,12 @@ const OTHERS: &str = "async_hooks child_process cluster console constants crypto
 const READING: &str = "fs fs/promises readline";
 const STAND_INS: &str = include_str!("node_builtin.js");
 /// Our own modules around the package's, and the modules that are made of them.
-const ADAPTERS: [(&str, &str); 6] = [
+const ADAPTERS: [(&str, &str); 7] = [
     ("node_polyfills.js", include_str!("node_polyfills.js")),
     ("node_fs.js", include_str!("node_fs.js")),
     ("node_readline.js", include_str!("node_readline.js")),
     ("node_script.js", include_str!("node_script.js")),
+    ("node_tree.js", include_str!("node_tree.js")),
     ("fs/promises.js", "module.exports = require('fs').promises;"),
     (
         "readline.js",

@@ -26,10 +26,14 @@ export const directoryAt = (vol, names) => names.reduce((parent, name) => parent
  * Adds a file whose content is read when the program first needs it. Returns its node.
  * @type {(polyfill: Module, path: string, file: StoredFile) => Module}
  */
-export function mount({ vol, Buffer }, path, file) {
+export function mount(polyfill, path, file) {
   const names = path.split('/').filter(Boolean);
-  const parent = directoryAt(vol, names.slice(0, -1));
-  const node = vol.createLink(parent, names.at(-1), false, 0o666).getNode();
+  return mountIn(polyfill, directoryAt(polyfill.vol, names.slice(0, -1)), names.at(-1) ?? '', file);
+}
+
+/** @type {(polyfill: Module, parent: Module, name: string, file: StoredFile) => Module} */
+export function mountIn({ vol, Buffer }, parent, name, file) {
+  const node = vol.createLink(parent, name, false, 0o666).getNode();
   /** @type {Uint8Array | undefined} */
   let content;
   const read = () => {
@@ -43,13 +47,13 @@ export function mount({ vol, Buffer }, path, file) {
 
 /**
  * Adds the files that a table of the job names, by path.
- * @type {(polyfill: Module, table: string) => [string, Module][]}
+ * @type {(polyfill: Module, table: string) => void}
  */
-export function mountTable(polyfill, table) {
+function mountTable(polyfill, table) {
   const files = jobFiles();
   // A library file must be requested, or the search for such files would take it for unused.
   const entries = Object.entries(files[GENERATED + table]?.json() ?? {}).filter(([path]) => !/^node_modules\/|:\/\//.test(path));
-  return entries.map(([path, name]) => [path, mount(polyfill, path, files[name])]);
+  for (const [path, name] of entries) mount(polyfill, path, files[name]);
 }
 
 /**
@@ -88,6 +92,7 @@ function completeListings(vol) {
     const pending = [''];
     for (const below of pending) {
       const parentPath = below === '' ? path : `${path.replace(/\/$/, '')}/${below.slice(0, -1)}`;
+      vol.getResolvedLink(builtin('path').resolve(parentPath))?.mountAll?.();
       for (const entry of list(parentPath, { ...options, withFileTypes: true })) {
         const name = below === '' ? entry.name : below + entry.name;
         found.push(options.withFileTypes ? Object.assign(entry, { parentPath, path: parentPath }) : name);

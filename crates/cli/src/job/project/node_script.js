@@ -1,14 +1,16 @@
 // @ts-check
 // The process of a Node script that runs as a command (`docs/dev/COMMAND_LINES.md`). The whole bundle, with this file first, is
-// evaluated again for each item, so no module keeps state.
+// evaluated again for each item, so no module keeps state. After each item, the sandbox restores the globals and the built-in objects.
 
-import { directoryAt, mount, mountTable, requestFile, watchMisses } from './node_fs.js';
+import { directoryAt, mount, requestFile, watchMisses } from './node_fs.js';
+import { mountTree, treeOf } from './node_tree.js';
 
 /**
  * @typedef {Record<string, any>} Module
  * @typedef {import('./node_fs.js').StoredFile} StoredFile
  * @typedef {{ argv: string[], stdin?: string, files: Record<string, string | Uint8Array | StoredFile> } & Layout} CommandLine
  * @typedef {{ directories: string[], modified: Record<string, number> }} Layout
+ * @typedef {{ command: Layout & Module, named: string[], tree: import('./node_tree.js').Tree }} SharedInput
  */
 
 const MAX_STREAM_BYTES = 256 << 20;
@@ -24,19 +26,31 @@ function fileOf(content) {
   return bytes instanceof Uint8Array ? { size: bytes.length, bytes: () => bytes } : bytes;
 }
 
+/** Reads what all items of the job have. @returns {SharedInput} */
+function readSharedInput() {
+  const files = Reflect.get(globalThis, 'files');
+  const [command, named, paths] = ['command', 'variables', 'paths'].map((name) => files[`.cluster/${name}.json`].json());
+  return { command, named, tree: treeOf(command.directories, Object.entries(paths).map(([path, name]) => [path, files[name]])) };
+}
+
 /**
  * Puts the files of a command line in place. Returns a function that reports what the script did to them.
- * @type {(polyfill: Module, line: CommandLine, shared: Layout) => () => object}
+ * @type {(polyfill: Module, line: CommandLine, shared: SharedInput) => () => object}
  */
-function mountFiles(polyfill, line, shared) {
+function mountFiles(polyfill, line, { command, tree }) {
   const { vol } = polyfill;
-  for (const path of [...shared.directories, ...line.directories]) directoryAt(vol, path.split('/').filter(Boolean));
-  const own = Object.entries(line.files).map(([path, content]) => /** @type {const} */ ([path, fileOf(content)]));
-  const unchanged = new Map([...mountTable(polyfill, 'paths.json'), ...own.map(([path, file]) => /** @type {const} */ ([path, mount(polyfill, path, file)]))]);
-  for (const [path, node] of unchanged) {
-    node.mtime = new Date(line.modified[path] ?? shared.modified[path]);
+  /** @type {Map<string, Module>} */
+  const unchanged = new Map();
+  /** @type {(path: string, node: Module) => void} */
+  const watch = (path, node) => {
+    unchanged.set(path, node);
+    node.mtime = new Date(line.modified[path] ?? command.modified[path]);
     node.on('change', () => unchanged.delete(path));
-  }
+  };
+  mountTree(polyfill, vol.root, '', tree, watch);
+  for (const path of line.directories) directoryAt(vol, path.split('/').filter(Boolean));
+  const own = Object.keys(line.files);
+  for (const path of own) watch(path, mount(polyfill, path, fileOf(line.files[path])));
   /** @type {Set<string>[]} */
   const [missed, listed] = [new Set(), new Set()];
   const isOfPackage = (/** @type {string} */ path) => path.startsWith('/node_modules/');
@@ -53,6 +67,8 @@ function mountFiles(polyfill, line, shared) {
     const pending = [{ path: '', link: vol.root }];
     for (const { path, link } of pending) {
       nodes.set(path, link.getNode());
+      // The files of a renamed directory are new ones.
+      if (link.treePath !== path) link.mountAll?.();
       for (const [name, child] of Object.entries(link.children)) {
         if (name !== '.' && name !== '..') pending.push({ path: `${path}/${name}`, link: child });
       }
@@ -61,7 +77,7 @@ function mountFiles(polyfill, line, shared) {
       node.isFile() && unchanged.get(path) !== node && !/^\/dev\/(std|null)/.test(path) && !(isOfPackage(path) && Object.hasOwn(node, 'getSize')));
     return {
       written: Object.fromEntries(written.map(([path, node]) => [path, new Uint8Array(node.buf ?? [])])),
-      removed: own.map(([path]) => path).filter((path) => !nodes.has(path)),
+      removed: own.filter((path) => !nodes.has(path)),
       missed: [...missed].filter((path) => !nodes.has(path)).slice(0, MAX_LOOKUPS),
       listed: [...listed].slice(0, MAX_LOOKUPS),
     };
@@ -94,26 +110,29 @@ function watchedVariables(given, named, report) {
   });
 }
 
+/** @type {(owner: object, name: string, value: unknown) => void} */
+const replace = (owner, name, value) => void Reflect.defineProperty(owner, name, { value, writable: true, configurable: true });
+
 /** Counts what would keep Node's event loop alive, through replacements of the functions that start it. */
 class EventLoop {
   /** @type {Set<unknown>} */
   #pending = new Set();
-  /** @type {(() => void)[]} */
-  #undo = [];
+  #isDrained = false;
+  #isClosed = false;
   #setTimeout = setTimeout.bind(globalThis);
   #onIdle = () => {};
 
   constructor() {
     for (const name of ['Timeout', 'Interval']) {
       const [start, clear] = [`set${name}`, `clear${name}`].map((it) => Reflect.get(globalThis, it).bind(globalThis));
-      this.replace(globalThis, `set${name}`, this.#timer(start, name === 'Interval'));
-      this.replace(globalThis, `clear${name}`, (/** @type {unknown} */ timer) => {
+      replace(globalThis, `set${name}`, this.#timer(start, name === 'Interval'));
+      replace(globalThis, `clear${name}`, (/** @type {unknown} */ timer) => {
         clear(Number(timer));
         this.#end(Number(timer));
       });
     }
-    this.replace(globalThis, 'setImmediate', (/** @type {Function} */ call, /** @type {unknown[]} */ ...given) => setTimeout(call, 0, ...given));
-    this.replace(globalThis, 'clearImmediate', clearTimeout);
+    replace(globalThis, 'setImmediate', (/** @type {Function} */ call, /** @type {unknown[]} */ ...given) => setTimeout(call, 0, ...given));
+    replace(globalThis, 'clearImmediate', clearTimeout);
     const bodies = ['arrayBuffer', 'blob', 'bytes', 'json', 'text'];
     this.#track(globalThis, ['fetch', 'createImageBitmap']);
     this.#track(WebAssembly, ['compile', 'instantiate', 'compileStreaming', 'instantiateStreaming']);
@@ -121,19 +140,12 @@ class EventLoop {
     for (const { prototype } of [Blob, Response]) this.#track(prototype, bodies);
   }
 
-  /** Sets a property until `close`. @type {(owner: object, name: string, value: unknown) => void} */
-  replace(owner, name, value) {
-    const original = Object.getOwnPropertyDescriptor(owner, name);
-    Reflect.defineProperty(owner, name, { value, writable: true, configurable: true });
-    this.#undo.push(() => (original ? Reflect.defineProperty(owner, name, original) : Reflect.deleteProperty(owner, name)));
-  }
-
   /** @type {(start: Function, repeats: boolean) => (call: Function, ms: number, ...given: unknown[]) => object} */
   #timer(start, repeats) {
     return (call, ms, ...given) => {
       const id = start(() => {
         if (!repeats) this.#end(id);
-        call(...given);
+        if (!this.#isClosed) call(...given);
       }, ms);
       const timer = { ref: () => (this.#pending.add(id), timer), unref: () => (this.#end(id), timer), [Symbol.toPrimitive]: () => id };
       return timer.ref();
@@ -143,11 +155,11 @@ class EventLoop {
   /** @type {(owner: Module | undefined, names: string[]) => void} */
   #track(owner = {}, names) {
     for (const name of names.filter((it) => it in owner)) {
-      this.replace(owner, name, new Proxy(owner[name], {
+      replace(owner, name, new Proxy(owner[name], {
         apply: (call, self, given) => {
           const promise = Reflect.apply(call, self, given);
           this.#pending.add(promise);
-          return promise.finally(() => this.#end(promise));
+          return promise.finally(() => (this.#isClosed ? new Promise(() => {}) : this.#end(promise)));
         },
       }));
     }
@@ -164,10 +176,13 @@ class EventLoop {
       if (this.#pending.size > 0) await new Promise((resolve) => (this.#onIdle = () => resolve(undefined)));
       await new Promise((resolve) => this.#setTimeout(resolve, 0));
     }
+    this.#isDrained = true;
   }
 
-  close() {
-    for (const undo of this.#undo.reverse()) undo();
+  /** Ends all callbacks. Resolves once the browser has reported the last rejections, which would else fail the next item. */
+  async close() {
+    this.#isClosed = true;
+    for (let turn = 0; turn < 2 && !this.#isDrained; turn += 1) await new Promise((resolve) => this.#setTimeout(resolve, 0));
   }
 }
 
@@ -203,15 +218,17 @@ function connectStreams({ polyfill, process, stream }, input) {
  * Sets up the process. Returns the function that waits for the script's end, and resolves with the item's result.
  * @param {CommandLine} line
  * @param {Module} modules Node's modules by name, and the `polyfill` of `fs`.
+ * @param {{ input?: SharedInput }} kept Lasts from item to item, so that none pays for the files that it does not use.
  * @returns {(evaluated: Promise<unknown>) => Promise<object>}
  */
-export function startProcess(line, modules) {
+export function startProcess(line, modules, kept) {
   const { polyfill, process, events, path, util } = modules;
   const { Buffer } = polyfill;
-  const [command, named] = ['command', 'variables'].map((name) => Reflect.get(globalThis, 'files')[`.cluster/${name}.json`].json());
+  const shared = (kept.input ??= readSharedInput());
+  const { command, named } = shared;
   /** @type {string | undefined} */
   let missedVariable;
-  const fileChanges = mountFiles(polyfill, line, command);
+  const fileChanges = mountFiles(polyfill, line, shared);
   const streams = connectStreams(modules, fileOf(line.files[line.stdin ?? ''] ?? ''));
   const loop = new EventLoop();
   const emitter = new events.EventEmitter();
@@ -226,9 +243,11 @@ export function startProcess(line, modules) {
   };
   const { table, group, count } = Object.fromEntries(['table', 'group', 'count'].map((name) => [name, unsupported(`console.${name}`)]));
   const assert = (/** @type {unknown} */ holds, /** @type {unknown[]} */ ...values) => holds || error(['Assertion failed', util.format(...values)].filter(Boolean).join(': '));
-  loop.replace(globalThis, 'console', { ...console, log, info: log, debug: log, error, warn: error, trace: error, dir, assert, table, group, count });
-  loop.replace(globalThis, 'process', process);
-  loop.replace(globalThis, 'Buffer', Buffer);
+  replace(globalThis, 'console', { ...console, log, info: log, debug: log, error, warn: error, trace: error, dir, assert, table, group, count });
+  replace(globalThis, 'process', process);
+  replace(globalThis, 'Buffer', Buffer);
+  performance.clearMarks();
+  performance.clearMeasures();
 
   /** @type {(result: object) => void} */
   let resolve;
@@ -254,7 +273,7 @@ export function startProcess(line, modules) {
   };
   Object.assign(process, {
     argv: ['node', path.resolve(command.argv0), ...line.argv],
-    env: watchedVariables(command.env, named, (name) => (missedVariable ??= name)),
+    env: watchedVariables({ ...command.env }, named, (name) => (missedVariable ??= name)),
     chdir: unsupported('process.chdir'),
     exit(code = process.exitCode) {
       process.exitCode = code;
@@ -264,6 +283,8 @@ export function startProcess(line, modules) {
   });
   const onError = (/** @type {ErrorEvent} */ event) => fail(event.error ?? event.message);
   const onRejection = (/** @type {PromiseRejectionEvent} */ event) => fail(event.reason, 'unhandledRejection');
+  // The script may replace the global.
+  const stopListening = removeEventListener;
   addEventListener('error', onError);
   addEventListener('unhandledrejection', onRejection);
 
@@ -278,9 +299,9 @@ export function startProcess(line, modules) {
       end();
     });
     await result;
-    removeEventListener('error', onError);
-    removeEventListener('unhandledrejection', onRejection);
-    loop.close();
+    await loop.close();
+    stopListening('error', onError);
+    stopListening('unhandledrejection', onRejection);
     if (missedVariable === undefined) return result;
     const message = `the program read the environment variable ${missedVariable}, which devices lack. Pass it with --env NAME=VALUE`;
     throw Object.assign(new Error(message), { name: 'DeviceDiffers' });

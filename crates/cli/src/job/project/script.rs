@@ -8,12 +8,12 @@ use super::detect;
 use crate::job::variables;
 use crate::terminal::failure::Failure;
 
-/// The first module of the bundle. `__line` and `__run` are those of [`as_function`].
+/// The first module of the bundle. `__line`, `__run` and `__kept` are those of [`as_function`].
 pub(super) const PRELUDE: &str = "require('fs');
 __run.finish = require('node_script').startProcess(__line, {
   polyfill: require('cluster-polyfills/fs.js'), events: require('events'), path: require('path'),
   process: require('process'), stream: require('stream'), util: require('util'),
-});";
+}, __kept);";
 
 /// Returns the script's text, in which the tests for being the main module hold. All columns stay.
 pub(super) fn entry(path: &str, code: &str) -> Result<String, Failure> {
@@ -59,7 +59,8 @@ pub(super) fn as_function(bundle: &str) -> String {
         None => (bundle.rsplit_once("\nexport {\n").map_or(bundle, |it| it.0)).to_owned(),
     };
     format!(
-        "export default (__line) => {{ const __run = {{}}; const __evaluated = (async () => {{ {body}\n\
+        "const __kept = {{}}; export default (__line) => {{ const __run = {{}}; \
+         const __evaluated = (async () => {{ {body}\n\
          }})(); return __run.finish?.(__evaluated) ?? __evaluated; }};\n"
     )
 }
