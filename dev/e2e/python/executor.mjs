@@ -10,7 +10,7 @@ import { brotliDecompressSync } from 'node:zlib';
 const root = join(import.meta.dirname, '../../..');
 const pack = brotliDecompressSync(readFileSync(process.env.PYTHON_PACK ?? join(root, 'dist/python.pack')));
 const mirror = process.env.PYTHON_WHEELS ?? join(root, 'target/python-wheels');
-const nativePython = join(mirror, '../python-client/bin/python');
+export const nativePython = join(mirror, '../python-client/bin/python');
 
 // Pyodide must not see that this is Node, and a channel of its scheduler would keep the process alive.
 for (const name of ['process', 'MessageChannel']) Reflect.deleteProperty(globalThis, name);
@@ -107,6 +107,8 @@ export async function startExecutor(cache = {}, hasUnsafeWasmGc = false, members
     hasUnsafeWasmGc,
     hold() {},
     restartClock() {},
+    // This process's globals are also those of the tests.
+    keepRealm: () => () => true,
     itemFiles: () => itemFiles,
     bytesJson: (/** @type {Uint8Array} */ bytes) => `{"$bytes":${buffers.push(bytes.slice()) - 1}}`,
     cached: (/** @type {string} */ name) => cache[name] && storedFile(Buffer.from(cache[name])),

@@ -1,169 +1,238 @@
 // @ts-check
-// The files and standard streams of a script that runs as a command (`docs/dev/COMMAND_LINES.md`). `command.py` runs it.
+// A script that runs as a command (`docs/dev/COMMAND_LINES.md`). Each item is a process that starts from the same image,
+// ends as CPython ends, and is then rolled back. `command.py` is the part within that process.
 
 /**
- * @typedef {{ size: number, bytes: () => Uint8Array }} CommandFile
- * @typedef {{ directories: string[], modified: Record<string, number>, files: [string, CommandFile][] }} SharedPaths
+ * @typedef {object} Ending What `command.py` reports.
+ * @property {number} [exit]
+ * @property {string} [failure] the runtime's reply, if the device is at fault
+ * @property {boolean} [hasFinalizers] whether destroying the objects that are left could run code
+ * @property {boolean} [hasUsedJavaScript]
+ * @property {MadeImport[]} imports
+ * @property {string[]} searched the directories that the import system has listed
  */
-
-const COMMAND_FILE = '.cluster/command.json';
-const PATHS_FILE = '.cluster/paths.json';
-/** The interpreter's own directories. Libraries keep their caches in the home directory. */
-const INTERPRETER_PATHS = new Set([SITE_PACKAGES.replace('/site-packages', ''), '/proc', '/.parked', '/home/pyodide', '/data/.cluster']);
-const MAX_STREAM_BYTES = 256 << 20;
-const MAX_LOOKUPS = 1000;
+/**
+ * @typedef {object} PreparedProcess
+ * @property {number} entry the address of the Python object that runs an item
+ * @property {InterpreterImage | undefined} image
+ * @property {MappedFiles} mapped
+ * @property {string[]} missed the paths that preloaded imports have looked for
+ * @property {number} fileBytes
+ */
 
 /**
- * Returns what every command line of a job finds; `undefined` if the job has no command lines.
- * @param {JobFiles} files
- * @returns {SharedPaths | undefined}
+ * Returns a source of entropy that depends only on its four words (sfc32, from PractRand).
+ * @param {number[]} seed
  */
-function sharedPathsOf(files) {
-  if (files[COMMAND_FILE] === undefined) return undefined;
-  const read = (/** @type {string} */ name) => JSON.parse(new TextDecoder().decode(files[name].bytes()));
-  const paths = Object.entries(read(PATHS_FILE));
-  const { directories, modified } = read(COMMAND_FILE);
-  return { directories, modified, files: paths.map(([path, name]) => [path, files[name]]) };
+function bytesFromSeed([a, b, c, counter]) {
+  return () => {
+    const result = (a + b + counter) | 0;
+    [a, b, c, counter] = [b ^ (b >>> 9), (c + (c << 3)) | 0, (((c << 21) | (c >>> 11)) + result) | 0, (counter + 1) | 0];
+    return result >>> 24;
+  };
 }
 
-/** @type {(content: string | { $bytes: string } | { $file: string }, host: Host) => CommandFile} */
-function commandFileOf(content, host) {
-  if (typeof content !== 'string' && '$file' in content) return host.itemFiles()[content.$file];
-  const bytes = typeof content === 'string' ? new TextEncoder().encode(content) : Uint8Array.from(atob(content.$bytes), (it) => it.charCodeAt(0));
-  return { size: bytes.length, bytes: () => bytes.slice() };
-}
+class Command {
+  streams = new StandardStreams();
+  choice = new PreloadChoice();
+  /** @type {PreparedProcess | undefined} Absent if the next item needs a new image. */
+  prepared;
+  /** @type {Ending} */
+  ending = { imports: [], searched: [] };
+  /** The running item's arguments and seed, as JSON. */
+  item = '';
+  itemEntropy = seededByte;
+  /** Whether the interpreter cannot be rolled back, so that the next item needs another executor. */
+  isSpent = false;
 
-/**
- * Lists the files and directories that are not the interpreter's, parents first.
- * @type {(python: Pyodide, directory?: FileNode, path?: string, nodes?: Map<string, FileNode>) => Map<string, FileNode>}
- */
-function scriptNodes(python, directory = python.FS.root, path = '', nodes = new Map()) {
-  for (const [name, node] of Object.entries(directory.contents)) {
-    const inner = `${path}/${name}`;
-    if (INTERPRETER_PATHS.has(inner)) continue;
-    nodes.set(inner, node);
-    if (python.FS.isDir(node.mode)) scriptNodes(python, node, inner, nodes);
+  /**
+   * @param {Interpreter} interpreter which has just loaded the job
+   * @param {Entropy} entropy
+   * @param {Host} host
+   * @param {JobFiles} files
+   */
+  constructor(interpreter, entropy, host, files) {
+    this.interpreter = interpreter;
+    this.python = interpreter.python;
+    this.entropy = entropy;
+    this.host = host;
+    this.files = files;
+    this.restoreRealm = host.keepRealm();
+    this.settings = /** @type {CommandSettings} */ (commandSettings(files));
+    this.script = interpreter.programs[0].program.call;
+    /** The interpreter before it became this command's. Each choice of preloads starts from there. */
+    this.loaded = InterpreterImage.take(this.python);
+    this.prepared = this.prepare();
   }
-  return nodes;
-}
 
-/**
- * Records the paths that code looks for in vain, and the directories that it lists, until `stop` is called.
- * @param {Pyodide} python
- */
-function watchLookups({ FS }) {
-  const operations = FS.filesystems.MEMFS.ops_table.dir.node;
-  const { lookup, readdir } = operations;
-  /** @type {Set<string>[]} */
-  const [missed, listed] = [new Set(), new Set()];
-  /** @type {(paths: Set<string>, directory: FileNode, name: string) => void} */
-  const record = (paths, directory, name) => {
-    const path = `${FS.getPath(directory).replace(/\/$/, '')}/${name}`;
-    if (paths.size < MAX_LOOKUPS && !path.startsWith('/lib/')) paths.add(path);
-  };
-  // The file system calls `lookup` only for a name that it does not know.
-  operations.lookup = (/** @type {FileNode} */ parent, /** @type {string} */ name) => {
-    record(missed, parent, name);
-    return lookup(parent, name);
-  };
-  operations.readdir = (/** @type {FileNode} */ directory) => {
-    record(listed, directory, '');
-    return readdir(directory);
-  };
-  return { missed, listed, stop: () => Object.assign(operations, { lookup, readdir }) };
-}
+  get memoryBytes() {
+    const { prepared, loaded } = this;
+    return (loaded?.memory.bytes ?? 0) + (prepared?.image?.memory.bytes ?? 0) + (prepared?.fileBytes ?? 0);
+  }
 
-/** A standard stream's content, as a writer for Pyodide. */
-class KeptStream {
-  buffer = new Uint8Array(1024);
-  size = 0;
-  isFull = false;
+  /** The `Host` of `command.py`. */
+  processHost() {
+    /** @type {() => { position: number }[]} */
+    const openFiles = () => this.python.FS.streams.filter((/** @type {any} */ it) => it?.fd > 2 && it.isWrite);
+    return {
+      item: () => this.item,
+      report: (/** @type {string} */ ending) => void (this.ending = JSON.parse(ending)),
+      has_open_files: () => openFiles().length > 0,
+      written_bytes: () => [...this.streams.output.map((it) => it.size), ...openFiles().map((it) => it.position)].reduce((sum, it) => sum + it),
+      elapsed_ms: () => this.now(),
+      use_spare_entropy: (/** @type {boolean} */ isSpare) => void (this.entropy.source = isSpare ? fixedBytes() : this.itemEntropy),
+    };
+  }
 
-  write = (/** @type {Uint8Array} */ bytes) => {
-    const size = this.size + bytes.length;
-    this.isFull ||= size > MAX_STREAM_BYTES;
-    if (this.isFull) throw new RangeError('the stream is full');
-    if (size > this.buffer.length) {
-      const larger = new Uint8Array(Math.min(2 * size, MAX_STREAM_BYTES));
-      larger.set(this.buffer);
-      this.buffer = larger;
+  /** A hidden clock counts its reads, of which imports make some. So such a job's items all make their own imports. */
+  now() {
+    return this.host.hidesTime ? NaN : performance.now();
+  }
+
+  /** @returns {PreparedProcess} */
+  prepare() {
+    const { python, files, script } = this;
+    this.loaded?.restore();
+    mountCommandFiles(python, this.settings, Object.entries(jsonOf(files[PATHS_FILE])).map(([path, name]) => [path, files[name]]));
+    this.streams.connect(python);
+    const mapped = new MappedFiles(python);
+    script.begin(this.processHost());
+    const { missed, stop } = watchLookups(python);
+    for (const key of this.choice.keys) {
+      const isTried = script.can_preload(key);
+      if (isTried && this.preload(key) && mapped.mappings.size === 0) continue;
+      this.choice.reject(key);
+      if (isTried) return this.prepare();
     }
-    this.buffer.set(bytes, this.size);
-    this.size = size;
-    return bytes.length;
-  };
-}
+    stop();
+    const entry = script.seal();
+    const image = this.loaded && InterpreterImage.take(python, this.loaded);
+    return { entry, image, mapped, missed: [...missed], fileBytes: bytesBelow(python.FS.root) };
+  }
 
-/**
- * Connects descriptors 0 to 2, so that the output of compiled libraries is kept too. Returns standard output and error.
- * @type {(python: Pyodide, input: Uint8Array) => KeptStream[]}
- */
-function connectStreams(python, input) {
-  const streams = [new KeptStream(), new KeptStream()];
-  let position = 0;
-  python.setStdin({
-    read(/** @type {Uint8Array} */ buffer) {
-      const part = input.subarray(position, position + buffer.length);
-      buffer.set(part);
-      position += part.length;
-      return part.length;
-    },
-  });
-  python.setStdout({ write: streams[0].write });
-  python.setStderr({ write: streams[1].write });
-  return streams;
-}
-
-/**
- * Runs a command line among its files, and removes them again. Returns the runtime's reply.
- * @param {Pyodide} python
- * @param {Host} host
- * @param {SharedPaths} shared
- * @param {string} item
- * @param {(argv: string) => string} run Runs the script with these arguments, as JSON.
- */
-function runScriptCommand(python, host, shared, item, run) {
-  const { FS } = python;
-  const line = JSON.parse(item);
-  const own = new Map(Object.entries(line.files).map(([path, content]) => [path, commandFileOf(content, host)]));
-  const files = new Map([...shared.files, ...own]);
-  const before = scriptNodes(python);
-  for (const path of [...shared.directories, ...line.directories]) FS.mkdirTree(path);
-  for (const [path, file] of files) addLazyFile(python, FS.root, path, file.size, () => file.bytes());
-  const given = scriptNodes(python);
-  // A write sets this time, and a script cannot reset it.
-  for (const node of given.values()) node.ctime = 0;
-  for (const path of files.keys()) Object.assign(given.get(path) ?? {}, { mtime: line.modified[path] ?? shared.modified[path] });
-  const sizes = new Map([...given.values()].map((node) => [node, node.usedBytes]));
-  const streams = connectStreams(python, own.get(line.stdin)?.bytes() ?? new Uint8Array(0));
-  const { missed, listed, stop } = watchLookups(python);
-  const answer = run(JSON.stringify(line.argv));
-  stop();
-  python._module._fflush(0);
-  const after = scriptNodes(python);
-  try {
-    if (streams.some((it) => it.isFull)) {
-      return `!${JSON.stringify([`OutputTooLarge: the script printed more than ${MAX_STREAM_BYTES >> 20} MiB; check it for an endless loop`, ''])}`;
+  /**
+   * Makes an import for all items. Returns false if it has done what each item must do itself.
+   * @param {string} key
+   */
+  preload(key) {
+    const { entropy, streams, interpreter: { verdict, wheels } } = this;
+    const uploaded = [...wheels.moduleNames('uploaded')].join(' ');
+    const [clocks, journal] = [watchClocks(false), /** @type {InterpreterImage} */ (this.loaded).files];
+    streams.reset();
+    journal.changed.clear();
+    entropy.source = fixedBytes();
+    try {
+      const isPlain = this.script.preload(key, uploaded, () => entropy.drawn, () => clocks.reads);
+      const hasOutput = streams.output.some((it) => it.size > 0) || writtenPaths(this.python, journal.changed).length > 0;
+      return verdict.take(null) === undefined && isPlain && !hasOutput;
+    } finally {
+      entropy.source = seededByte;
+      clocks.stop();
     }
-    if (answer[0] !== '=') return answer;
-    const valueAt = answer.indexOf('\n') + 1;
-    const { exit, searched } = JSON.parse(answer.slice(valueAt));
-    const bytesOf = (/** @type {Uint8Array} */ bytes) => JSON.parse(host.bytesJson(bytes));
-    const [stdout, stderr] = streams.map((it) => bytesOf(it.buffer.subarray(0, it.size)));
-    const written = [...after].filter(([path, node]) =>
-      FS.isFile(node.mode) && (given.get(path) !== node || node.ctime !== 0 || node.usedBytes !== sizes.get(node)));
-    return answer.slice(0, valueAt) + JSON.stringify({
-      exit,
-      stdout,
-      stderr,
-      written: Object.fromEntries(written.map(([path]) => [path, bytesOf(FS.readFile(path))])),
-      removed: [...own.keys()].filter((path) => !after.has(path)),
-      missed: [...missed].filter((path) => !after.has(path)),
-      // The import system lists each directory on `sys.path`.
-      listed: [...listed].filter((path) => !searched.includes(path.slice(0, -1))),
-    });
-  } finally {
-    for (const reset of ['setStdin', 'setStdout', 'setStderr']) python[reset]();
-    for (const path of after.keys()) if (!before.has(path)) removeTree(python, path);
+  }
+
+  /**
+   * Runs a command line. Returns the runtime's reply.
+   * @param {string} item
+   */
+  run(item) {
+    const line = JSON.parse(item);
+    const seed = Array.from({ length: 6 }, () => Math.floor(Math.random() * 2 ** 32));
+    this.item = JSON.stringify([line.argv, seed[4] * 2 ** 21 + (seed[5] >>> 11)]);
+    for (;;) {
+      const prepared = (this.prepared ??= this.prepare());
+      const { image } = prepared;
+      const began = this.now();
+      const reply = this.runProcess(prepared, line, seed);
+      const itemMs = this.now() - began;
+      const { imports, hasUsedJavaScript, failure } = this.ending;
+      if (hasUsedJavaScript && !this.restoreRealm()) this.isSpent = true;
+      if (failure === undefined && this.choice.dropUnused(imports)) {
+        this.interpreter.verdict.take(null);
+        this.prepared = undefined;
+        continue;
+      }
+      const answer = reply();
+      this.isSpent ||= image === undefined;
+      if (this.isSpent) return answer;
+      image?.restore();
+      if (failure === undefined && !this.host.hidesTime && this.choice.learn(imports, itemMs)) this.prepared = undefined;
+      return answer;
+    }
+  }
+
+  /**
+   * Returns a function that makes the reply from what the process has left.
+   * @param {PreparedProcess} prepared
+   * @param {Layout & { stdin?: string, files: Record<string, any> }} line
+   * @param {number[]} seed
+   */
+  runProcess({ entry, image, mapped, missed: missedByImports }, line, seed) {
+    const { python, host, streams, entropy, interpreter } = this;
+    const { FS } = python;
+    const own = new Map(Object.entries(line.files).map(([path, content]) => [path, commandFileOf(content, host)]));
+    const { changed } = image?.files ?? new FileJournal(python);
+    mountCommandFiles(python, line, [...own]);
+    changed.clear();
+    streams.reset(own.get(line.stdin ?? '')?.bytes());
+    const { missed, listed, stop } = watchLookups(python);
+    entropy.source = this.itemEntropy = bytesFromSeed(seed);
+    const exit = this.callScript(entry);
+    entropy.source = seededByte;
+    stop();
+    mapped.close();
+    interpreter.writtenFiles.clear();
+
+    return () => {
+      const answer = interpreter.verdict.judgedCommand(this.ending.failure ?? '=\n');
+      const { output } = streams;
+      streams.reset();
+      if (output.some((it) => it.isFull)) {
+        return `!${JSON.stringify([`OutputTooLarge: the script printed more than ${MAX_STREAM_BYTES >> 20} MiB; check it for an endless loop`, ''])}`;
+      }
+      if (answer[0] !== '=') return answer;
+      const isAbsent = (/** @type {string} */ path) => !FS.analyzePath(path, true).exists;
+      const bytesOf = (/** @type {Uint8Array} */ bytes) => JSON.parse(host.bytesJson(bytes));
+      const [stdout, stderr] = output.map((it) => bytesOf(it.buffer.subarray(0, it.size)));
+      return answer + JSON.stringify({
+        exit,
+        stdout,
+        stderr,
+        written: Object.fromEntries(writtenPaths(python, changed).map((path) => [path, bytesOf(FS.readFile(path))])),
+        removed: [...own.keys()].filter(isAbsent),
+        missed: [...new Set([...missed, ...missedByImports])].filter(isAbsent).slice(0, MAX_LOOKUPS),
+        // The import system lists each directory on `sys.path`.
+        listed: [...listed].filter((path) => !this.ending.searched.includes(path.slice(0, -1))),
+      });
+    };
+  }
+
+  /**
+   * Runs the process to its end, and returns its exit code. A proxy's call would take `exit()` for a fatal error.
+   * @param {number} entry
+   */
+  callScript(entry) {
+    const module = this.python._module;
+    this.ending = { imports: [], searched: [] };
+    try {
+      if (module._PyObject_CallNoArgs(entry) === 0) {
+        module._PyErr_Clear();
+        this.ending.failure = `!${JSON.stringify(['RuntimeError: the script has broken what runs it', 'job.py:'])}`;
+      }
+      if (this.ending.hasFinalizers) module._Py_FinalizeEx();
+      module._fflush(0);
+      return this.ending.exit;
+    } catch (thrown) {
+      if (thrown instanceof module.ExitStatus) return /** @type {{ status: number }} */ (thrown).status & 0xff;
+      throw thrown;
+    }
+  }
+
+  /** Returns the interpreter to the state in which it had loaded the job. Returns false if that is impossible. */
+  close() {
+    if (this.isSpent || this.loaded === undefined) return false;
+    this.loaded.release();
+    for (const reset of ['setStdin', 'setStdout', 'setStderr']) this.python[reset]();
+    return true;
   }
 }

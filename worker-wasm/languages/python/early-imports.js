@@ -137,7 +137,8 @@ function suppliedNames(paths) {
  */
 function earlyImports(job, wheels) {
   const [ofServer, uploaded] = [wheels.moduleNames('server'), wheels.moduleNames('uploaded')];
-  if (ofServer.size + uploaded.size === 0) return { names: [], fallback: [] };
+  // A package may read a command's variables on its import.
+  if (ofServer.size + uploaded.size === 0 || Object.keys(commandSettings(job.files)?.env ?? {}).length > 0) return { names: [], fallback: [] };
   const declared = EARLY_DIRECTIVE.exec(job.code)?.[1];
   const imported = declared === undefined ? leadingImports(job) : (importedNames(`import ${declared}`, '') ?? []);
   const names = [...new Set(imported)].filter((name) => (ofServer.has(name) || uploaded.has(name)) && !name.endsWith('__main__'));

@@ -103,7 +103,8 @@ class Interpreter:
             else:
                 # A script has not run yet, and may configure a package through the environment before importing it.
                 source = source.partition('environ')[0]
-            imports.import_packages(source)
+            if not is_command:
+                imports.import_packages(source)
             if program.wants_job:
                 load_format()  # Within a shard, its imports would advance the deterministic clock on cold devices only.
         except BaseException as error:

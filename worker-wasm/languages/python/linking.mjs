@@ -60,3 +60,15 @@ export const SNAPSHOT_HOOKS = [
       + 'function ffi_prep_closure_loc_js(closure,cif,fun,user_data,codeloc){Module.onClosure?.([closure,cif,fun,user_data,codeloc]);',
   ],
 ];
+
+/** The same, for `linker-journal.js` and `mapped-files.js`. */
+export const PROCESS_HOOKS = [
+  [
+    'var freeTableIndexes=[];',
+    'Module.unresolvedGOT=unresolvedGOT;Module.functionSlots=()=>functionsInTableMap;var freeTableIndexes=[];',
+  ],
+  ...[['msync', false], ['munmap', true]].map(([call, isLast]) => {
+    const head = `function __${call}_js(addr,len,prot,flags,fd,offset){`;
+    return [head, `${head}if(FS.saveMapping?.(addr>>>0,${isLast})||flags&2)return 0;`];
+  }),
+];

@@ -4,7 +4,7 @@
 // Pyodide's loader as the build runs it in Node: patched, and with the same behaviour on every machine.
 import { readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { FASTER_LINKING, SNAPSHOT_HOOKS } from './linking.mjs';
+import { FASTER_LINKING, PROCESS_HOOKS, SNAPSHOT_HOOKS } from './linking.mjs';
 import { EXPOSED_TRAMPOLINE } from './stack-guards.mjs';
 
 /** @type {(folder: string, name: string) => Buffer<ArrayBuffer>} Reads a file of the npm package in `folder`. */
@@ -29,7 +29,7 @@ function replaceOnce(text, [from, to]) {
 export function pyodideFiles(folder, interpreter) {
   const text = (/** @type {string} */ name) => readPyodide(folder, name).toString();
   // `new Function` takes no module.
-  const factory = [['export default', 'return'], EXPOSED_TRAMPOLINE, ...FASTER_LINKING, ...SNAPSHOT_HOOKS]
+  const factory = [['export default', 'return'], EXPOSED_TRAMPOLINE, ...FASTER_LINKING, ...SNAPSHOT_HOOKS, ...PROCESS_HOOKS]
     .reduce(replaceOnce, text('pyodide.asm.mjs').replaceAll('import.meta.url', '""'));
   const { info } = JSON.parse(text('pyodide-lock.json'));
   return {

@@ -104,8 +104,8 @@ const definitions = Object.entries({
 }).map(([name, value]) => `const ${name} = ${JSON.stringify(value)};`);
 const scripts = [
   'start.js', 'filesystem.js', 'verdict.js', 'source.js', 'zip.js', 'side-module.js', 'libraries.js', 'blas.js', 'bytecode-cache.js', 'wheels.js',
-  'stack.js', 'time-zone.js', 'early-imports.js', 'uploads.js', 'stubs.js', 'snapshot-file.js', 'snapshot.js', 'launch.js', 'command.js',
-  'runtime.js', 'run.js',
+  'stack.js', 'time-zone.js', 'early-imports.js', 'uploads.js', 'stubs.js', 'snapshot-file.js', 'snapshot.js', 'launch.js', 'linker-journal.js',
+  'file-journal.js', 'image.js', 'mapped-files.js', 'preloads.js', 'command-io.js', 'command.js', 'task-limit.js', 'runtime.js', 'run.js',
 ].map(here);
 const script = Buffer.from([...definitions, ...scripts].join('\n'));
 const pack = Buffer.concat([Buffer.from(String(script.length).padStart(8, '0')), script, ...Object.values(given)]);

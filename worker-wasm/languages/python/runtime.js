@@ -13,6 +13,7 @@
  * @property {(fraction: number) => void} progress
  * @property {(encode: () => Uint8Array) => void} checkpoint
  * @property {() => Uint8Array | undefined} restored
+ * @property {() => () => boolean} keepRealm
  */
 /**
  * @typedef {object} Job
@@ -183,16 +184,18 @@ class Interpreter {
     }
   }
 
-  /** @type {Run} */
-  call(item, index, units, offset) {
+  /** Follows a rollback to the time before the first job. */
+  forgetJobs() {
+    this.programs = [];
+    this.mounted = undefined;
     this.writtenFiles.clear();
-    // Only `undefined` becomes `None`.
-    return this.runShard(item ?? undefined, index, units, offset, Math.floor(Math.random() * 2 ** 53));
   }
 
   /** @type {Run} */
   run(item, index, units, offset) {
-    let answer = this.call(item, index, units, offset);
+    this.writtenFiles.clear();
+    // Only `undefined` becomes `None`.
+    let answer = this.runShard(item ?? undefined, index, units, offset, Math.floor(Math.random() * 2 ** 53));
     const [loaded, doubt] = [this.programs[0], this.verdict.take(item)];
     answer = this.verdict.judged(answer, (loaded.doubt ??= doubt), this.writtenFiles);
     if (this.itemPaths.size > 0) removeTree(this.python, '/items');
@@ -201,12 +204,12 @@ class Interpreter {
   }
 
   /** @param {number} nowMs */
-  memoryBytes(nowMs) {
+  countFileBytes(nowMs) {
     if (nowMs >= this.filesCountedAt + FILE_COUNT_INTERVAL_MS) {
       this.fileBytes = bytesBelow(this.python.FS.root);
       this.filesCountedAt = nowMs;
     }
-    return this.python._module.HEAPU8.length + this.wheels.memoryBytes + this.fileBytes;
+    return this.fileBytes;
   }
 }
 
@@ -221,12 +224,32 @@ function createRuntime(boot, variant, host) {
   let launch;
   /** @type {Interpreter | undefined} Absent at first, and after a fatal error, such as an overflow of the native stack. */
   let current;
+  /** @type {Command | undefined} The loaded job, if it has command lines. */
+  let command;
+  /** @type {TaskLimit | undefined} */
+  let taskLimit;
 
   /** @param {Job} job */
   async function start(job) {
     const begun = launch ?? new Launch(boot, entropy, host, job);
     launch = undefined;
-    return new Interpreter(await begun.finish(job), begun.wheels, host);
+    const interpreter = new Interpreter(await begun.finish(job), begun.wheels, host);
+    taskLimit = TaskLimit.of(interpreter, job.code);
+    return interpreter;
+  }
+
+  /** @type {(interpreter: Interpreter, job: Job) => void} */
+  function loadProgram(interpreter, job) {
+    // A generator that the top level creates without a seed must differ between executors, or each of them would repeat
+    // the others' samples. So `os.urandom` is not seeded during loading, unless the job must be repeatable.
+    const drawn = entropy.drawn;
+    entropy.source = job.isRepeatable ? seededByte : unseededByte;
+    try {
+      const program = interpreter.load(job);
+      if (job.isRepeatable && entropy.drawn > drawn) program.depends_on_seed = true;
+    } finally {
+      entropy.source = seededByte;
+    }
   }
 
   return {
@@ -247,35 +270,43 @@ function createRuntime(boot, variant, host) {
      * @returns {Promise<Run>}
      */
     async load(job) {
+      if (current !== undefined && command?.close() === false) current = undefined;
+      command = undefined;
       const interpreter = current ?? (await start(job));
       current = undefined;
-      // A generator that the top level creates without a seed must differ between executors, or each of them would repeat
-      // the others' samples. So `os.urandom` is not seeded during loading, unless the job must be repeatable.
-      const drawn = entropy.drawn;
-      entropy.source = job.isRepeatable ? seededByte : unseededByte;
       try {
-        const program = interpreter.load(job);
-        if (job.isRepeatable && entropy.drawn > drawn) program.depends_on_seed = true;
+        loadProgram(interpreter, job);
+        const isCommand = job.files[COMMAND_FILE] !== undefined && job.args !== '' && interpreter.programs[0].program.failure === undefined;
+        if (isCommand) command = new Command(interpreter, entropy, host, job.files);
       } catch (error) {
         return () => {
           throw error;
         };
-      } finally {
-        entropy.source = seededByte;
       }
       current = interpreter;
       if (job.args === '') return () => '=\nnull';
-      const shared = sharedPathsOf(job.files);
+      let isLoaded = true;
       return (item, index, units, offset) => {
         current = undefined;
-        const answer = shared === undefined || item === null
-          ? interpreter.run(item, index, units, offset)
-          : runScriptCommand(interpreter.python, host, shared, item, (argv) => interpreter.verdict.judgedCommand(interpreter.call(argv, index, units, offset)));
+        if (!isLoaded) {
+          loadProgram(interpreter, job);
+          host.restartClock();
+        }
+        const answer = command?.run(item ?? '') ?? interpreter.run(item, index, units, offset);
+        isLoaded = taskLimit?.count() !== true;
         current = interpreter;
         return answer;
       };
     },
 
-    memoryBytes: (nowMs = Infinity) => current?.memoryBytes(nowMs) ?? 0,
+    isSpent: () => command?.isSpent === true || taskLimit?.isSpent === true,
+
+    memoryBytes(nowMs = Infinity) {
+      if (current === undefined) return 0;
+      const { python, wheels } = current;
+      // A command's files are the same after each item, and counting them again would cost each item time.
+      const extra = command?.memoryBytes ?? current.countFileBytes(nowMs) + (taskLimit?.image?.memory.bytes ?? 0);
+      return python._module.HEAPU8.length + wheels.memoryBytes + extra;
+    },
   };
 }

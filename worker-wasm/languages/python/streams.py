@@ -50,6 +50,25 @@ def connect(log: Callable[[str], object], warn: Callable[[str], object]) -> None
         stream.emit(line)
 
 
+def redirect() -> None:
+    """Makes the streams that libraries hold write to the process's own, byte for byte."""
+    for held, name in zip(OUTPUT, ('__stdout__', '__stderr__'), strict=True):
+
+        def write(data: Any, name: str = name) -> Any:
+            stream = getattr(sys, name)
+            stream.flush()
+            written = stream.buffer.write(data)
+            stream.flush()
+            return written
+
+        vars(held)['write'] = write
+
+
+def repeat_early_lines() -> None:
+    for stream, line in _early_lines:
+        stream.write(f'{line}\n'.encode())
+
+
 def finish(*buffers: Lines) -> None:
     """Emits incomplete lines, including those held by a wrapper that the program has installed."""
     for stream in sys.stdout, sys.stderr:

@@ -154,6 +154,11 @@ fn the_runtime_passes_its_tests_in_node() -> Result<()> {
 }
 
 #[test]
+fn fresh_processes_pass_their_tests_in_node() -> Result<()> {
+    test_in_node("dev/e2e/python/processes.test.mjs")
+}
+
+#[test]
 fn numpy_loops_pass_their_tests_in_node() -> Result<()> {
     test_in_node("dev/e2e/python/numpy.test.mjs")
 }
