@@ -5,6 +5,7 @@ import functools
 import json
 import marshal
 import pickle
+import re
 import subprocess
 import sys
 import tempfile
@@ -57,14 +58,23 @@ class Device:
         # Devices share the data directory, and each deletes this file, so each gets a copy of its own.
         self._private = tempfile.TemporaryDirectory()
         self._sources = Path(self._private.name, SOURCES_FILE)
+        self._start()
+
+    def _start(self):
+        self._tasks = 0
         self._sources.write_text(self._relocated(sources().decode()))
         command = [sys.executable, "-I", "-c", _LOOP, Path(__file__).with_name("runtime.py")]
-        self._process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, cwd=directory)
+        self._process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, cwd=self._directory)
         modules = json.loads(self._sources.read_text()).items()
         pickle.dump({f"<{name}>": _compiled(f"<{name}>", text) for name, text in modules}, self._process.stdin)
 
     def run(self, text, args, item):
         """Runs an item, and returns a result line with `value` or `error`."""
+        limit = re.search(r"^# tasks per interpreter: (\d+)$", text, re.MULTILINE)
+        if limit and self._tasks == int(limit[1]):
+            self._stop()
+            self._start()
+        self._tasks += 1
         text = self._relocated(text.replace(f"/data/{SOURCES_FILE}", self._sources.as_posix()))
         pickle.dump((text, args, item), self._process.stdin)
         self._process.stdin.flush()
@@ -73,9 +83,12 @@ class Device:
     def _relocated(self, text):
         return text.replace('"/data/', f'"{self._directory.as_posix()}/')
 
-    def close(self):
+    def _stop(self):
         self._process.kill()
         self._process.communicate()
+
+    def close(self):
+        self._stop()
         self._private.cleanup()
 
 

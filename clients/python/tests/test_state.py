@@ -14,7 +14,7 @@ from multiprocessing import get_context
 
 import pytest
 
-from cluster_client import ClusterError, ClusterExecutor, DeviceDiffers
+from cluster_client import ClusterExecutor, DeviceDiffers
 
 
 def divide():
@@ -208,25 +208,6 @@ def test_repeated_attempt_counts_towards_max_tasks_per_child(state, monkeypatch,
     monkeypatch.setattr(state, "_run", run_after_lost_attempts)
     with ClusterExecutor(initializer=start, max_tasks_per_child=limit) as pool:
         assert pool.submit(count, 0).result() == (2, 1)
-
-
-def test_device_cannot_decline_a_call_for_ever(state, monkeypatch):
-    run = state._run
-
-    def run_in_one_interpreter(fields, item):
-        return run({**fields, "session": "shared"}, item)
-
-    monkeypatch.setattr(state, "_run", run_in_one_interpreter)
-    with ClusterExecutor(initializer=start, max_tasks_per_child=1) as pool:
-        assert pool.submit(count, 0).result() == (2, 1)
-        with pytest.raises(ClusterError, match="keep declining"):
-            pool.submit(count, 0).result()
-
-
-def test_max_tasks_per_child_warns_if_results_are_cross_checked(state):
-    pool = ClusterExecutor(max_tasks_per_child=1, redundancy="quorum")
-    with pool, pytest.warns(DeviceDiffers, match="despite max_tasks_per_child"):
-        assert pool.submit(abs, -1).result() == 1
 
 
 def test_fresh_interpreter_on_real_devices(account, real_pool):

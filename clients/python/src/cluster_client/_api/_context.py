@@ -11,7 +11,6 @@ from .._cache._cache import ResultCache
 from .._packing._calls._batch_options import BatchOptions, JobJournal, Options
 from .._packing._calls._exact import PoolState
 from .._packing._calls._seeds import Seeds
-from .._packing._calls._task_limit import TaskLimit
 from .._running._dispatch._connection import Connection
 from .._running._hybrid._run import HybridRun
 from .._transport import _restrictions
@@ -32,7 +31,7 @@ class JobContext:
     #: False if calls can also run locally. Nothing may then wait for the server before a call is sent.
     needs_server: bool
     seeds: Seeds = field(default_factory=Seeds)
-    task_limit: TaskLimit | None = None
+    task_limit: int | None = None
     journal: JobJournal | None = None
     #: Whether `shutdown` and the end of the program wait for the calls.
     awaits_calls: bool = True

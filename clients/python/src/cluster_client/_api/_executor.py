@@ -24,7 +24,6 @@ from .._errors import CannotTravel, mention_hybrid
 from .._packing._calls._batch_options import BatchOptions, Files
 from .._packing._calls._environment import Env, variables_of
 from .._packing._calls._exact import ExactRequests, PoolState
-from .._packing._calls._task_limit import TaskLimit
 from .._packing._files._paths import Paths
 from .._packing._files._sharing import Sharing
 from .._packing._pickling._program import name_of, packed_initializer
@@ -149,6 +148,7 @@ class ClusterExecutor(BaseExecutor):
             pool.refusal = error
         stem = stem_of(submission_fields.get("session")) or uuid.uuid4().hex
         self._session_prefix = f"{stem}-{uuid.uuid4().hex[:12]}"
+        # An interpreter keeps the limit of its first job, so no other pool may share it.
         fields = {**submission_fields, **({"session": self._session_prefix} if max_tasks_per_child else {})}
         super().__init__(
             url,
@@ -166,7 +166,7 @@ class ClusterExecutor(BaseExecutor):
         self._context.set_size(max_workers, max_tasks_per_child)
         self._api.limit_retries(retry_seconds)
         if max_tasks_per_child:
-            self._jobs.task_limit = TaskLimit(self._session_prefix, max_tasks_per_child)
+            self._jobs.task_limit = max_tasks_per_child
             self._chunksize = 1
         store = store_for(resume)
         policy = DEVICES_ONLY

@@ -89,7 +89,6 @@ _NO_JOB = contextlib.nullcontext()
 _scopes: dict[str, tuple[Scope, int]] = {}
 #: The initializers that have run, by their key and the generation of their pool.
 _initialized: dict[tuple[str, int], tuple[Scope, list[Notice]]] = {}
-_tasks_started = 0
 _runs_on_callers_machine = False
 
 
@@ -272,13 +271,8 @@ def run_exact(item: Item, entry: Sequence[Any], callee: Any, calls: Sequence[Any
     """Runs an item of a `ClusterExecutor`. The result encodes `(values, {position: (stage, error, traceback)}, output,
     warnings, sections)`.
     """
-    global _tasks_started
     with _Hooked(item, len(calls)) as hooked:
-        # A refusal would count as a dissent in a cross-checked job.
-        if _tasks_started >= item.args.get("maxTasks", math.inf) and not item.is_checked:
-            item.again["spent"] = True
         if not item.again:
-            _tasks_started += 1
             encoder, values = _run_calls(item, entry, callee, calls, job, hooked)
     if item.again:
         return dumps(([None] * len(calls), {}, [], [], item.again))

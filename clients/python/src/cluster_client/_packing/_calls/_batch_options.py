@@ -15,7 +15,6 @@ from .._files._directories import expanded
 from .._packages._finder import Finder
 from .._pickling._program import Packed
 from ._environment import Variables
-from ._task_limit import TaskLimit
 
 #: Bytes, or paths of files and directories, by the names below `/data` under which functions find them.
 Files = Mapping[str, bytes | str | Path]
@@ -103,7 +102,8 @@ class BatchOptions:
     finder: Finder
     uploads: Uploads
     options: Options
-    task_limit: TaskLimit | None = None
+    #: The number of tasks after which a device rolls its interpreter back.
+    task_limit: int | None = None
     journal: JobJournal | None = None
     #: Whether `shutdown` and the end of the program wait for the tasks.
     is_awaited: bool = True

@@ -37,10 +37,6 @@ from ._snapshot import ProcessSettings
 _MAX_FROZEN = 16
 _MAX_SCANNED = 1000
 _MAX_REUSED_BYTES = 1 << 20
-_CHECKED_LIMIT = (
-    "With redundancy or verify_on, an attempt that the server repeats may reuse an interpreter despite "
-    "max_tasks_per_child. Reset the state that your function depends on at its start"
-)
 _CHECKED_LOGS = (
     "With redundancy, the log records of calls go to the job's log instead of your handlers, because the results of "
     "devices must be equal. Read them with `cluster logs`, or return the messages with the result"
@@ -230,13 +226,11 @@ class ExactRequests:
     def _prepared(self, request: Request, listener: Listener | None) -> tuple[Request, ExactReader]:
         reader = self.reader(request.name, request.definitions, request.parts)
         reader.listener = listener
-        limit = self.batch_options.task_limit
         prepared = request._replace(
             parts=[part._replace(tag=None) if part.tag else part for part in request.parts],
             factory=None,
             attachment=reader.files.attachment(),
-            session=limit.next_session() if limit else None,
-            may_run_again=bool(limit or self.pool.sharing.roots or self._refuses_pickles),
+            may_run_again=bool(self.pool.sharing.roots or self._refuses_pickles),
             is_local=self._is_local,
         )
         return prepared, reader
@@ -253,8 +247,6 @@ class ExactRequests:
             "imports": Requests(self.batch_options.finder, self._options.packages)
         }
         checks |= files.checks
-        if self.batch_options.task_limit:
-            checks["spent"] = self.batch_options.task_limit.reader()
         return ExactReader(code, len(parts) - 1, reporting, files, checks)
 
     def _sent_code(self, name: str, definitions: Packed) -> SentCode:
@@ -290,8 +282,6 @@ class ExactRequests:
         warned = self.pool.warned
         if "logging" in definitions.needs.imports and not self._options.is_captured:
             warned.warn_once(_CHECKED_LOGS)
-        if self.batch_options.task_limit and not self._options.is_captured:
-            warned.warn_once(_CHECKED_LIMIT)
 
     def _unsent_settings(self, definitions: Packed) -> list[str]:
         """Returns a message for each library setting that cannot be sent to devices, if the code uses the library."""

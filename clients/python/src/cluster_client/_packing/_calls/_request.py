@@ -28,13 +28,10 @@ class Request(NamedTuple):
     calls: int
     #: None once the request is prepared, because a factory holds the latest code and a snapshot of the shared files.
     factory: RequestFactory | None
-    #: A snapshot of the submitting process's settings.
+    #: A snapshot of the submitting process's settings. Tasks share a job only if theirs are equal.
     state: ProcessSettings
     #: Whether each part has several of the program's calls, and returns the list of their values.
     is_batch: bool = False
-    #: Overrides the client's session name, which selects the interpreters on devices. Tasks share a job only if their
-    #: sessions and their `state` are equal.
-    session: str | None = None
     #: For the options `share=` and `outputs=`: the listing of the shared files, and those files that are sent along.
     attachment: Part | None = None
     #: Whether a device may ask for the task to be resubmitted, for example with a missing file. If so, this request

@@ -61,7 +61,6 @@ class Batch:
         self._initializer = initializer and self._entry(initializer)
         self._seeded = set(SEEDING if seeds_with_constant(initializer) else ())
         self._state: tuple[str, str | None] | None = None
-        self._session: str | None = None
         self._code_pages: tuple[int, int] | None = None
         self._variables: tuple[tuple[str, str], ...] = ()
 
@@ -78,7 +77,6 @@ class Batch:
         if self.attempts and (
             attempt.batch_options is not self.batch_options
             or attempt.opens_job
-            or request.session != self._session
             or request.state.key != (self._state and self._state[0])
             or len(self.attempts) == _MAX_ITEMS
             or self._bytes + size > _MAX_BYTES
@@ -89,7 +87,6 @@ class Batch:
         ):
             return False
         if not self.attempts:
-            self._session = request.session
             self._state = self._entry(request.state)
             self._variables = tuple((k, v) for k, v in request.state.environment.sent.items() if v is not None)
             self._code_pages = windows_code_pages() if request.state.imitates_system else None
@@ -145,7 +142,8 @@ class Batch:
         variables = self._variables if self._needs.modules else ()
         self.offers_modules = bool(packages.get("offered"))
         imports, uses_job = frozenset(self._needs.imports) - _ALWAYS_IMPORTED, self._needs.uses_job
-        code = _program_blob(imports, uses_job, variables, json.dumps(packages), self._code_pages)
+        task_limit = batch_options.task_limit
+        code = _program_blob(imports, uses_job, variables, json.dumps(packages), self._code_pages, task_limit)
         names = list(dict.fromkeys(attempt.name for attempt in self.attempts))
         calls: dict[str, Any] = {
             "definitions": self._entries,
@@ -159,7 +157,6 @@ class Batch:
         calls |= {"watchesGlobals": True} if batch_options.watches_globals else {}
         calls |= {"seeded": sorted(self._seeded)} if self._seeded else {}
         calls |= {"stopsOverruns": True} if batch_options.stops_overruns else {}
-        calls |= {"maxTasks": batch_options.task_limit.max_tasks} if batch_options.task_limit else {}
         job = {
             "language": "python",
             "name": names[0][:100] + (f" and {len(names) - 1} more" if len(names) > 1 else ""),
@@ -168,7 +165,6 @@ class Batch:
             "files": {name: blob.hash for name, blob in files.items()},
             **({"packages": [*found.names, *(it.hash for it in wheels)]} if found.names or wheels else {}),
             **{name: it for name, it in options.fields.items() if name not in ("results", "resultTypes", "env")},
-            **({"session": self._session} if self._session else {}),
         }
         if batch_options.needs_other_machine:
             job["requires"] = {**(options.fields.get("requires") or {}), "otherMachine": True}
@@ -183,6 +179,7 @@ def _program_blob(
     variables: tuple[tuple[str, str], ...],
     packages: str,
     pages: tuple[int, int] | None,
+    task_limit: int | None,
 ) -> Blob:
     text = program(frozenset() if variables or pages else imports, uses_job=uses_job, packages=packages)
     text += "\n\nfrom cluster_client import _overlay\nfrom cluster_client._device import _files\n\n"
@@ -192,6 +189,8 @@ def _program_blob(
     if variables or pages:
         text += "\n\nfrom cluster_client._device._environment import import_with\n\n"
         text += f"import_with({dict(variables)!r}, {sorted(imports)!r})\n"
+    if task_limit:
+        text += f"\n# tasks per interpreter: {task_limit:d}\n"  # The devices' runtime reads this line.
     return _blob(text.encode())
 
 

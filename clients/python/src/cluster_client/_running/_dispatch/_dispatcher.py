@@ -550,8 +550,7 @@ class Dispatcher:
     ) -> None:
         with self._lock:
             if job := self._open.get(attempt):
-                limit = attempt.batch_options.task_limit
-                attempt.request = request._replace(session=limit.next_session() if limit else None)
+                attempt.request = request
                 attempt.job, attempt.replayed, self._open[attempt] = None, shown, None
                 (self._queue.appendleft if is_urgent else self._queue.append)(attempt)
                 self._leave(job, attempt)
