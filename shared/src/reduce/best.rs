@@ -27,25 +27,28 @@ pub type Top = Best<true>;
 pub type Bottom = Best<false>;
 
 impl<const IS_TOP: bool> Best<IS_TOP> {
-    /// Returns `None` if the result or its field is `null`, but an error if that stands for the infinity that would have won.
+    /// Returns `None` if the score is `null` or the infinity that loses, and an error for the one that would have won.
     fn score(&self, result: &ShardResult) -> Result<Option<Number>, ReduceError> {
         let properties = Properties::of(result)?;
-        let plain = || {
-            properties
-                .number(RETURN_VALUE)
-                .filter(|_| self.field == "value")
-        };
-        if let Some(score) = properties.number(&self.field).or_else(plain) {
+        let plain = (self.field == "value").then_some(RETURN_VALUE);
+        let names = || [&*self.field].into_iter().chain(plain);
+        if let Some(score) = names().find_map(|name| properties.number(name)) {
             return Ok(Some(score));
         }
+        let infinity = names().find_map(|name| properties.infinity(name));
         let is_null = properties.is_null(&self.field)
             || result.value.as_deref().is_none_or(|it| it == "null");
-        let winner = if IS_TOP { "Infinity" } else { "-Infinity" };
-        match is_null {
-            true if nulled(result).any(|was| was == winner) => Err(ReduceError::InfiniteScore {
+        let (winner, name) = match IS_TOP {
+            true => (f64::INFINITY, "Infinity"),
+            false => (f64::NEG_INFINITY, "-Infinity"),
+        };
+        if infinity == Some(winner) || (is_null && nulled(result).any(|was| was == winner)) {
+            return Err(ReduceError::InfiniteScore {
                 field: self.field.clone(),
-                infinity: winner,
-            }),
+                infinity: name,
+            });
+        }
+        match is_null || infinity.is_some() {
             true => Ok(None),
             false => properties.required(&self.field, Self::NAME).map(Some),
         }

@@ -19,6 +19,17 @@ pub enum ReduceError {
         reducer: &'static str,
         field: String,
     },
+    #[error("{reducer} reducer field '{field}' is infinite, but must be a finite number.")]
+    Infinite {
+        reducer: &'static str,
+        field: String,
+    },
+    /// `"*"` would leave out the results in which the field is text.
+    #[error("{reducer} reducer field '{field}' is a number in some results, and text in others.")]
+    Mixed {
+        reducer: &'static str,
+        field: String,
+    },
     /// The score is the infinity that would have won. Only its own shard fails.
     #[error(
         "{field} is {infinity}, which cannot be ranked; return a finite number, or null to leave the result out"

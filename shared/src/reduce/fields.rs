@@ -13,7 +13,7 @@ use super::totals::{Total, Totals};
 use crate::limits::{MAX_REDUCER_KEYS, MAX_REDUCER_STATE_BYTES};
 use crate::wire::ShardResult;
 
-/// The wildcard for every numeric property.
+/// The wildcard for every property but labels.
 const ALL: &str = "*";
 
 /// The fields that a reducer reads.
@@ -21,7 +21,7 @@ const ALL: &str = "*";
 pub(super) struct Fields {
     /// The explicitly named fields, without duplicates. They always appear in the aggregate.
     names: Vec<String>,
-    /// Whether `"*"` was given: every numeric property is read, and none is required.
+    /// Whether `"*"` was given: every property is read, and none is required.
     all: bool,
 }
 
@@ -98,7 +98,7 @@ impl Fields {
         reducer: &'static str,
     ) -> Result<(), ReduceError> {
         if self.all {
-            return totals.add_all(&self.names, &reader::all_numbers(result)?, reducer);
+            return totals.add_all(&self.names, &reader::all_fields(result, reducer)?, reducer);
         }
         let properties = Properties::of(result)?;
         let numbers = self
@@ -122,7 +122,7 @@ impl Fields {
         self.names
             .iter()
             .zip(&totals.named)
-            .chain(&totals.extras)
+            .chain(totals.found())
             .map(|(name, total)| show(name, total))
             .collect()
     }

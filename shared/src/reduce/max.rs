@@ -46,7 +46,13 @@ impl Reduce for Max {
         _shard: u64,
         result: &ShardResult,
     ) -> Result<(), ReduceError> {
-        let number = extreme::read(result, &self.field, Self::NAME, self.neutral(), "Infinity")?;
+        let number = extreme::read(
+            result,
+            &self.field,
+            Self::NAME,
+            self.neutral(),
+            f64::INFINITY,
+        )?;
         self.merge(kept, &number)
     }
 

@@ -24,8 +24,8 @@ pub fn check_value(text: &str) -> Result<(), ValueError> {
     }
 }
 
-/// A property's name and number.
-pub(super) type Found<'a> = (Cow<'a, str>, Number);
+/// A property's name and number; no number for a label, which is text that does not spell one.
+pub(super) type Found<'a> = (Cow<'a, str>, Option<Number>);
 
 /// The properties of a run envelope and of its return value.
 pub(super) struct Properties<'a> {
@@ -35,7 +35,7 @@ pub(super) struct Properties<'a> {
 
 impl<'a> Properties<'a> {
     pub(super) fn of(result: &'a ShardResult) -> Result<Self, ValueError> {
-        let value = result.value.as_deref().map_or(Ok(Value::Other), read)?;
+        let value = read(result.value.as_deref().unwrap_or("null"))?;
         Ok(Self { result, value })
     }
 
@@ -50,28 +50,37 @@ impl<'a> Properties<'a> {
         field: &str,
         reducer: &'static str,
     ) -> Result<Number, ReduceError> {
-        self.number(field).ok_or_else(|| ReduceError::NotNumeric {
-            reducer,
-            field: field.to_owned(),
-        })
+        self.number(field)
+            .ok_or_else(|| not_numeric(reducer, field, self.json(field)))
     }
 
     /// Returns whether the return value has this field set to `null`.
     pub(super) fn is_null(&self, field: &str) -> bool {
-        let entry = self.entry(field);
-        entry.is_some_and(|entry| entry.is_null)
+        self.entry(field).is_some_and(|entry| entry.json == "null")
+    }
+
+    /// Returns the field's value if that is an infinity.
+    pub(super) fn infinity(&self, field: &str) -> Option<f64> {
+        infinity_in(self.json(field)?)
+    }
+
+    fn json(&self, field: &str) -> Option<&str> {
+        match self.value {
+            Value::Other(json) if field == RETURN_VALUE => Some(json),
+            Value::Numeric(_) | Value::Object(_) | Value::Other(_) => Some(self.entry(field)?.json),
+        }
     }
 
     fn of_envelope(&self, field: &str) -> Option<Number> {
         let own = own_number(self.result, field);
         match (&self.value, field) {
             (Value::Numeric(number), RETURN_VALUE) => Some(*number),
-            (Value::Numeric(_) | Value::Object(_) | Value::Other, _) => own,
+            (Value::Numeric(_) | Value::Object(_) | Value::Other(_), _) => own,
         }
     }
 
     fn of_value(&self, field: &str) -> Option<Number> {
-        self.entry(field)?.number
+        Number::from_json(self.entry(field)?.json)
     }
 
     fn entry(&self, field: &str) -> Option<&Entry<'a>> {
@@ -85,21 +94,49 @@ impl<'a> Properties<'a> {
     }
 }
 
-/// Returns every numeric field of the return value if that is an object, and otherwise of the envelope.
-pub(super) fn all_numbers(result: &ShardResult) -> Result<Vec<Found<'_>>, ValueError> {
+/// Returns every field of the return value if that is an object, and otherwise of the envelope. Fails for a value that
+/// is neither a number nor an object's label.
+pub(super) fn all_fields<'a>(
+    result: &'a ShardResult,
+    reducer: &'static str,
+) -> Result<Vec<Found<'a>>, ReduceError> {
     let value = match Properties::of(result)?.value {
         Value::Object(entries) => {
-            return Ok(entries.into_iter().filter_map(Entry::into_found).collect());
+            let entries = entries.into_iter();
+            return entries.map(|entry| entry.into_found(reducer)).collect();
         }
         Value::Numeric(number) => Some((RETURN_VALUE, number)),
-        Value::Other => None,
+        Value::Other(json) if result.has_returned() => {
+            return Err(not_numeric(reducer, RETURN_VALUE, Some(json)));
+        }
+        // The job counts the failure, and reports its aggregate as incomplete.
+        Value::Other(_) => None,
     };
     let own = OWN_NUMBERS.map(|(name, number)| (name, number(result)));
     Ok(own
         .into_iter()
         .chain(value)
-        .map(|(name, number)| (Cow::Borrowed(name), number))
+        .map(|(name, number)| (Cow::Borrowed(name), Some(number)))
         .collect())
+}
+
+/// Whether a JSON value is text that does not spell a number, as the result of `toFixed` does.
+fn is_label(json: &str) -> bool {
+    json.starts_with('"') && json.trim_matches(['"', ' ']).parse::<f64>().is_err()
+}
+
+/// Programs write an infinity as a number that is too large for an f64.
+fn infinity_in(json: &str) -> Option<f64> {
+    json.parse().ok().filter(|it: &f64| it.is_infinite())
+}
+
+/// Returns the error for a field that has this JSON value, or none.
+fn not_numeric(reducer: &'static str, field: &str, json: Option<&str>) -> ReduceError {
+    let field = field.to_owned();
+    match json.and_then(infinity_in) {
+        Some(_) => ReduceError::Infinite { reducer, field },
+        None => ReduceError::NotNumeric { reducer, field },
+    }
 }
 
 type ReadOwn = fn(&ShardResult) -> Number;
@@ -125,24 +162,27 @@ enum Value<'a> {
     /// The properties, sorted by name and without duplicates.
     Object(Vec<Entry<'a>>),
     Numeric(Number),
-    Other,
+    /// Any other value, as JSON.
+    Other(&'a str),
 }
 
 struct Entry<'a> {
     /// The name in WTF-8, because JSON strings can contain lone surrogates.
     name: Cow<'a, [u8]>,
-    number: Option<Number>,
-    is_null: bool,
+    json: &'a str,
 }
 
 impl<'a> Entry<'a> {
-    fn into_found(self) -> Option<Found<'a>> {
-        let number = self.number?;
+    fn into_found(self, reducer: &'static str) -> Result<Found<'a>, ReduceError> {
         let name = match self.name {
             Cow::Borrowed(name) => String::from_utf8_lossy(name),
             Cow::Owned(name) => Cow::Owned(String::from_utf8_lossy(&name).into_owned()),
         };
-        Some((name, number))
+        let number = Number::from_json(self.json);
+        if number.is_none() && !is_label(self.json) {
+            return Err(not_numeric(reducer, &name, Some(self.json)));
+        }
+        Ok((name, number))
     }
 }
 
@@ -154,7 +194,8 @@ fn read(text: &str) -> Result<Value<'_>, ValueError> {
         json.deserialize_map(Entries).map(Value::Object)
     } else {
         <&RawValue as serde::Deserialize>::deserialize(&mut json)
-            .map(|raw| Number::from_json(raw.get()).map_or(Value::Other, Value::Numeric))
+            .map(RawValue::get)
+            .map(|json| Number::from_json(json).map_or(Value::Other(json), Value::Numeric))
     };
     value
         .and_then(|value| json.end().map(|()| value))
@@ -174,12 +215,8 @@ impl<'de> Visitor<'de> for Entries {
     fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Self::Value, A::Error> {
         let mut entries = Vec::new();
         while let Some(name) = map.next_key_seed(Name)? {
-            let value = map.next_value::<&RawValue>()?.get();
-            entries.push(Entry {
-                name,
-                number: Number::from_json(value),
-                is_null: value == "null",
-            });
+            let json = map.next_value::<&RawValue>()?.get();
+            entries.push(Entry { name, json });
         }
         entries.reverse();
         entries.sort_by(|a, b| a.name.cmp(&b.name));

@@ -217,6 +217,23 @@ mod tests {
     }
 
     #[test]
+    fn infinite_score_is_ignored_unless_it_would_win() {
+        for (name, loser, winner) in [("top", "-1e999", "1e999"), ("bottom", "1e999", "-1e999")] {
+            let request = json!({"type": name, "count": 9});
+            let field = |score| format!(r#"{{"value":{score}}}"#);
+            let values = [loser, &field(loser), r#"{"value":1,"other":1e999}"#];
+            assert_eq!(
+                selected(&request, &values).unwrap(),
+                format!("2:{}", values[2])
+            );
+            for value in [winner, &field(winner)] {
+                let error = selected(&request, &[value]);
+                assert!(matches!(error, Err(ReduceError::InfiniteScore { .. })));
+            }
+        }
+    }
+
+    #[test]
     fn large_result_fails_even_if_it_would_not_be_kept() {
         let large = json!({"value": 0, "text": "x".repeat(1 << 20)}).to_string();
         let error = selected(&json!({"type": "top", "count": 2}), &["1", "2", &large]);

@@ -141,7 +141,7 @@ fn finite_numbers_and_booleans_are_numeric_and_nothing_else_is() {
         let value = format!(r#"{{"x":{text}}}"#);
         assert_eq!(shown(&sum(&["x"]), &[&value]), named(&[("x", number)]));
     }
-    for text in ["null", r#""5""#, r#""""#, "[7]", "{}", "1e400", "-1e400"] {
+    for text in ["null", r#""5""#, r#""""#, "[7]", "{}"] {
         let value = format!(r#"{{"x":{text}}}"#);
         assert_eq!(
             error_text(&sum(&["x"]), &returned(&value)),
@@ -179,10 +179,30 @@ fn min_and_max_skip_null_results() {
             Some(5.0)
         );
         assert_eq!(value(&reducer, &[noted(none)]), None);
-        for wrong in [beyond, "NaN", "NaN or an infinity"] {
+        for wrong in [beyond, "NaN"] {
             let text = error_text(&reducer, &noted(wrong));
             assert!(text.ends_with("field 'n' must be numeric."), "{text}");
         }
+    }
+}
+
+#[test]
+fn infinity_fails_a_reducer_unless_it_loses_a_comparison() {
+    let [above, below] = [r#"{"n":1e999}"#, r#"{"n":-1e999}"#];
+    for (reducer, loser) in [(min("n"), above), (max("n"), below)] {
+        assert_eq!(
+            shown(&reducer, &[loser, r#"{"n":5}"#]),
+            named(&[("value", 5.0)])
+        );
+    }
+    for (reducer, value) in [
+        (min("n"), below),
+        (max("n"), above),
+        (sum(&["n"]), above),
+        (sum_all(&[]), below),
+    ] {
+        let text = error_text(&reducer, &returned(value));
+        assert!(text.contains("field 'n' is infinite"), "{text}");
     }
 }
 
@@ -227,10 +247,10 @@ fn fields_of_the_envelope_win_over_those_of_the_return_value() {
 }
 
 #[test]
-fn wildcard_sums_only_numeric_fields() {
+fn wildcard_sums_numbers_and_leaves_out_labels() {
     let values = [
-        r#"{"b":1,"text":"5","hits":2,"ok":10}"#,
-        r#"{"a":true,"b":0.5,"nothing":null,"nested":{"b":9}}"#,
+        r#"{"b":1,"text":"five","hits":2,"ok":10}"#,
+        r#"{"a":true,"b":0.5,"text":""}"#,
     ];
     assert_eq!(
         shown(&sum_all(&["samples", "hits"]), &values),
@@ -245,11 +265,54 @@ fn wildcard_sums_only_numeric_fields() {
 }
 
 #[test]
-fn wildcard_sums_envelope_fields_for_non_objects() {
+fn wildcard_fails_for_a_value_that_it_cannot_add() {
+    for json in [
+        "null",
+        r#""1.50""#,
+        r#""NaN""#,
+        r#""9007199254740993""#,
+        "[1]",
+    ] {
+        for (value, field) in [(&*format!(r#"{{"x":{json}}}"#), "x"), (json, "returnValue")] {
+            let expected = format!("sum reducer field '{field}' must be numeric.");
+            assert_eq!(error_text(&sum_all(&[]), &returned(value)), expected);
+        }
+    }
+    for (reducer, value) in [
+        (sum_all(&[]), r#"{"x":{"y":1}}"#),
+        (sum_all(&["x"]), r#"{"x":"no"}"#),
+    ] {
+        let text = error_text(&reducer, &returned(value));
+        assert_eq!(text, "sum reducer field 'x' must be numeric.");
+    }
+}
+
+#[test]
+fn wildcard_fails_for_a_field_of_numbers_and_labels_in_any_order() {
+    let reducer = sum_all(&[]);
+    let [number, label] = [r#"{"a":1,"x":1}"#, r#"{"a":1,"x":"n/a"}"#];
+    let mixed = Err(ReduceError::Mixed {
+        reducer: "sum",
+        field: "x".into(),
+    });
+    for (first, second) in [(number, label), (label, number)] {
+        let stored = postcard::to_vec(&folded(&reducer, &[first])).unwrap();
+        let mut state: ReducerState = postcard::from_bytes(&stored).unwrap();
+        assert_eq!(reducer.fold(&mut state, 0, &returned(second)), mixed);
+        assert_eq!(
+            reducer.merge(&mut state, &folded(&reducer, &[second])),
+            mixed
+        );
+        assert_eq!(state, folded(&reducer, &[first]));
+    }
+}
+
+#[test]
+fn wildcard_sums_envelope_fields_for_plain_numbers_and_failures() {
     let mut state = sum_all(&[]).initial();
     for result in [
         returned("5"),
-        returned("[5]"),
+        returned("0"),
         failed(ResultStatus::TimedOut),
         failed(ResultStatus::ExecutorFailed),
     ] {
@@ -682,7 +745,7 @@ proptest! {
     fn fold_accepts_exactly_the_valid_json_values(text in r#"[\[\]{}":,0-9eE.+\\u\-truefalsn ]{0,60}"#) {
         let result = returned(&text);
         let folded = sum_all(&[]).fold(&mut ReducerState::default(), 0, &result);
-        prop_assert_eq!(folded.is_ok(), check_value(&text).is_ok());
+        prop_assert_eq!(matches!(folded, Err(ReduceError::Value(_))), check_value(&text).is_err());
     }
 }
 

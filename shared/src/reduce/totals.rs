@@ -11,6 +11,8 @@ use crate::limits::{MAX_REDUCER_KEYS, MAX_REDUCER_STATE_BYTES};
 
 /// Encoded size of a name's length prefix, at most.
 const KEY_OVERHEAD: usize = 3;
+/// Starts the key that records a label in [`Totals::extras`].
+const LABEL: &str = "\0label\0";
 
 /// An order-independent accumulator for one field. The default value is the empty total.
 pub(super) trait Total: Clone + Default {
@@ -30,8 +32,9 @@ pub(super) trait Total: Clone + Default {
 pub(super) struct Totals<T: Total> {
     /// In the order of the reducer's fields.
     pub(super) named: Vec<T>,
-    /// The other fields that `"*"` found.
-    pub(super) extras: BTreeMap<String, T>,
+    /// The other fields that `"*"` found. Labels have an empty total, so that a field which is text in one result and a
+    /// number in another is noticed in either order.
+    extras: BTreeMap<String, T>,
     /// Upper bound on the encoded size; recomputed when the state is loaded.
     #[serde(skip_serializing)]
     bytes: usize,
@@ -75,6 +78,13 @@ impl<T: Total> Totals<T> {
         self.named.len() == named
     }
 
+    /// Returns the numeric fields that `"*"` found, sorted by name.
+    pub(super) fn found(&self) -> impl Iterator<Item = (&String, &T)> {
+        self.extras
+            .iter()
+            .filter(|(key, _)| !key.starts_with(LABEL))
+    }
+
     /// Adds one number to each named field. Errors name `reducer`, here and below.
     pub(super) fn add_named(
         &mut self,
@@ -89,7 +99,7 @@ impl<T: Total> Totals<T> {
         })
     }
 
-    /// Adds each number to the named field of the same name, or else to `extras`.
+    /// Adds each number to the named field of the same name, or else to `extras`, and records each label.
     pub(super) fn add_all(
         &mut self,
         fields: &[String],
@@ -98,20 +108,34 @@ impl<T: Total> Totals<T> {
     ) -> Result<(), ReduceError> {
         let growth = found
             .iter()
-            .map(|(name, _)| name.len() + KEY_OVERHEAD + T::MAX_ENCODED_BYTES)
+            .map(|(name, _)| LABEL.len() + name.len() + KEY_OVERHEAD + T::MAX_ENCODED_BYTES)
             .sum();
         let positions = positions(fields);
+        for (name, number) in found {
+            if number.is_none() && positions.contains_key(&**name) {
+                let field = name.to_string();
+                return Err(ReduceError::NotNumeric { reducer, field });
+            }
+            self.check_kind(name, number.is_none(), reducer)?;
+        }
         self.change(growth, reducer, |totals| {
             for (name, number) in found {
-                match positions.get(&**name) {
-                    Some(&position) => totals.change_named(position, |total| total.add(*number)),
-                    None => totals.change_extra(name, |total| total.add(*number)),
+                match (*number, positions.get(&**name)) {
+                    (Some(number), Some(&position)) => {
+                        totals.change_named(position, |total| total.add(number));
+                    }
+                    (Some(number), None) => totals.change_extra(name, |total| total.add(number)),
+                    (None, _) => totals.change_extra(&[LABEL, name].concat(), |_| {}),
                 }
             }
         })
     }
 
     pub(super) fn merge(&mut self, other: &Self, reducer: &'static str) -> Result<(), ReduceError> {
+        for key in other.extras.keys() {
+            let label = key.strip_prefix(LABEL);
+            self.check_kind(label.unwrap_or(key), label.is_some(), reducer)?;
+        }
         self.change(usize::MAX, reducer, |totals| {
             for (position, added) in other.named.iter().enumerate() {
                 totals.change_named(position, |total| total.merge(added));
@@ -120,6 +144,26 @@ impl<T: Total> Totals<T> {
                 totals.change_extra(name, |total| total.merge(added));
             }
         })
+    }
+
+    /// Fails if the field was a number and is now a label, or the other way round.
+    fn check_kind(
+        &self,
+        name: &str,
+        is_label: bool,
+        reducer: &'static str,
+    ) -> Result<(), ReduceError> {
+        let is_mixed = match is_label {
+            true => self.extras.contains_key(name),
+            false => self.extras.contains_key(&[LABEL, name].concat()),
+        };
+        match is_mixed {
+            true => Err(ReduceError::Mixed {
+                reducer,
+                field: name.to_owned(),
+            }),
+            false => Ok(()),
+        }
     }
 
     /// Applies `change`, which adds at most `growth` bytes. If that could exceed a limit, the change is made on a copy,

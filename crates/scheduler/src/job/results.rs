@@ -618,7 +618,10 @@ fn why_it_failed(error: &ReduceError, shard: u64, result: &ShardResult) -> Strin
     if result.has_returned() {
         let is_bad_value = matches!(
             error,
-            ReduceError::NotNumeric { .. } | ReduceError::Value(_)
+            ReduceError::NotNumeric { .. }
+                | ReduceError::Infinite { .. }
+                | ReduceError::Mixed { .. }
+                | ReduceError::Value(_)
         );
         return match is_bad_value {
             true => format!(
