@@ -7,7 +7,7 @@ import { type LogLine, logsOf } from './logs.ts';
 import type { JobCondition } from './notices.ts';
 import { type Order, type Outcome, follow, outcomeOf } from './results.ts';
 import { jsonBody, storeFile } from './storage.ts';
-import { decode } from './values.ts';
+import { withBytes } from './values.ts';
 import { Backoff, sleep } from './waiting.ts';
 
 /** The reducer that combines the shards' values: an object, or a shorthand such as `sum:hits,samples`, `top:x,10` or `first`. */
@@ -211,7 +211,7 @@ export class Job<Value = unknown> {
     for (const note of state.notes ?? []) warn(note);
     if (reducer !== undefined && reducer.type !== 'collect') {
       // Selected results may contain bytes.
-      const value = decode(JSON.stringify(aggregate)) as Value;
+      const value = withBytes(aggregate) as Value;
       for (const [name, digits] of Object.entries(aggregateExact)) {
         if (EXACT_INTEGER.test(digits)) (value as Record<string, unknown>)[name] = digits;
       }

@@ -30,6 +30,13 @@ export function decode(text: string): unknown {
   return json.includes('"$bytes"') ? JSON.parse(json, revived) : JSON.parse(json);
 }
 
+/** Does the same for a value that is already parsed. Writing it as JSON again would lose its infinities. */
+export function withBytes(value: unknown): unknown {
+  if (typeof value !== 'object' || value === null) return value;
+  if (Array.isArray(value)) return value.map(withBytes);
+  return revived('', Object.fromEntries(Object.entries(value).map(([name, it]) => [name, withBytes(it)])));
+}
+
 function revived(_name: string, value: unknown): unknown {
   const base64 = (value as { $bytes?: unknown } | null)?.$bytes;
   if (typeof base64 !== 'string') return value;

@@ -1,9 +1,13 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
-import { decode, encode } from '../src/values.ts';
+import { decode, encode, withBytes } from '../src/values.ts';
 
 const written = async (value: unknown): Promise<unknown> => JSON.parse(await encode(value, 'it'));
+
+void test('selected results keep their infinities and get their bytes', () => {
+  assert.deepEqual(withBytes([{ value: { cost: Infinity, data: { $bytes: 'AQ==' } } }]), [{ value: { cost: Infinity, data: Uint8Array.of(1) } }]);
+});
 
 void test('a value that would arrive as null is rejected with its path', async () => {
   await assert.rejects(written({ best: -Infinity }), /^TypeError: it\.best is -Infinity/);

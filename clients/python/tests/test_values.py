@@ -66,7 +66,6 @@ def test_bytes_round_trip_as_base64() -> None:
     ("value", "there", "words"),
     [
         (float("nan"), None, "nan arrives as None"),
-        ([float("-inf")], [None], "-inf arrives as None"),
         (datetime.datetime(2026, 1, 31, 14, 5), "2026-01-31T14:05:00", "a datetime arrives as ISO text"),
         (datetime.date(2026, 1, 31), "2026-01-31", "a date arrives as ISO text"),
         (decimal.Decimal("1.10"), "1.10", "a Decimal arrives as text"),
@@ -100,10 +99,17 @@ def test_unconvertible_value_error_names_its_path() -> None:
         assert words in str(caught.value)
 
 
+def test_infinity_is_refused():
+    with pytest.raises(CannotTravel, match=r"it\[0\] is -inf"):
+        to_json([float("-inf")], "it")
+
+
 def test_labels_of_pandas_are_not_dropped():
     pd = pytest.importorskip("pandas")
     assert to_json(pd.Series([1, 2]), "it") == "[1,2]"
     with pytest.raises(CannotTravel, match=r"keep its labels with \.to_dict\(\)"):
         to_json(pd.Series({"a": 1}), "it")
+    with pytest.raises(CannotTravel, match="keep its labels"):
+        to_json(pd.Series({2026: 1}), "it")
     with pytest.raises(CannotTravel, match=r"reset_index\(\)"):
         check_items(pd.DataFrame({"a": [1]}, index=["x"]))

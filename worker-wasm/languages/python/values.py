@@ -10,6 +10,7 @@ import json
 import math
 import numbers
 import os
+import re
 from typing import Any
 
 
@@ -39,6 +40,9 @@ def give_up(value):
 encode = json.JSONEncoder(
     allow_nan=False, check_circular=True, ensure_ascii=False, separators=(',', ':'), default=give_up
 ).encode
+# For the values of `Plain`, which has left no NaN in them.
+encode_with_infinities = json.JSONEncoder(ensure_ascii=False, separators=(',', ':'), default=give_up).encode
+STRING_OR_INFINITY = re.compile(r'("[^"\\]*(?:\\.[^"\\]*)*")|Infinity')
 
 
 def load(text, file, content):
@@ -88,11 +92,14 @@ def text_of(value, place, changes):
             text = None
         if text is None:
             buffers.clear()
-            text = encode(Plain(changes).of(value, place))
+            text = encode_with_infinities(Plain(changes).of(value, place))
         try:
             text.isascii() or text.encode()
         except UnicodeEncodeError:
             text = json.dumps(json.loads(text), separators=(',', ':'))
+        if 'Infinity' in text:
+            # JSON has no word for it, but parsers read a number that is too large as an infinity.
+            text = STRING_OR_INFINITY.sub(lambda found: found[1] or '1e999', text)
         if not buffers:
             return text
         first, *rest = text.split(encode(BUFFER))
@@ -128,10 +135,9 @@ class Plain:
         if isinstance(value, int):
             return int(value)
         if isinstance(value, float):
-            if math.isfinite(value):
+            if not math.isnan(value):
                 return float(value)
-            name = 'NaN' if math.isnan(value) else 'Infinity' if value > 0 else '-Infinity'
-            self.change(f'{name} to null')
+            self.change('NaN to null')
             return None
         if isinstance(value, bytes | bytearray | memoryview):
             # An iterator may reuse its buffer.
@@ -146,7 +152,10 @@ class Plain:
 
     def of_many(self, value, place):
         if isinstance(value, collections.abc.Mapping):
-            return {self.key(key, place): self.of(member, f'{place}.{key}') for key, member in value.items()}
+            plain = {self.key(key, place): self.of(member, f'{place}.{key}') for key, member in value.items()}
+            if len(plain) < len(value):
+                raise ValueError(f'{place} has two keys that are the same as text, so one of their values would be lost')
+            return plain
         if isinstance(value, set | frozenset):
             self.change('a set to a sorted list')
             return self.listed(in_order(value), place)
@@ -186,10 +195,7 @@ class Plain:
 
     def of_frame(self, frame: Any, place: str, keeps_index: bool) -> Any:
         if getattr(frame.columns, 'nlevels', 1) > 1:
-            raise TypeError(
-                f'{place} is a frame whose columns have several levels, which cannot be sent: '
-                "join them first, as with frame.columns = frame.columns.map('_'.join)"
-            )
+            frame = frame.set_axis([joined(levels) for levels in frame.columns], axis='columns')
         if keeps_index:
             frame = frame.reset_index(allow_duplicates=True)
         if len(set(frame.columns)) < len(frame.columns):
@@ -215,19 +221,26 @@ class Plain:
 
 
 def has_labels(value: object) -> bool:
-    """Whether a frame or a series of pandas has an index that says more than the rows' original positions."""
+    """Whether a frame or a series of pandas has any index but an unnamed 0 to n - 1."""
     index: Any = getattr(value, 'index', None)
     if not hasattr(index, 'names') or len(index) == 0:
         return False
     if any(name is not None for name in index.names) or index.inferred_type != 'integer':
         return True
-    # Filtering leaves positions in a frame or one of its columns. Counts and dicts give a series integer labels.
-    name = getattr(value, 'name', None) if hasattr(value, 'tolist') else ''
-    return (name is None and sorted(index) != list(range(len(index)))) or name in ('count', 'proportion')
+    # Counts keep their shape even if the counted values happen to be 0 to n - 1.
+    is_counts = hasattr(value, 'tolist') and getattr(value, 'name', None) in ('count', 'proportion')
+    return is_counts or list(index) != list(range(len(index)))
 
 
 def column_name(series: Any) -> str:
+    if isinstance(series.name, tuple):
+        return joined(series.name)
     return series.name if isinstance(series.name, str) else 'value'
+
+
+def joined(levels: tuple[object, ...]) -> str:
+    """The name of a column whose label has several levels, such as `x_mean`. pandas pads short labels with ''."""
+    return '_'.join(filter(None, map(str, levels)))
 
 
 def unique(names: list[Any]) -> list[Any]:

@@ -64,8 +64,8 @@ function resultOf(output) {
   try {
     const value = JSON.parse(text);
     if (!/[\t\r\n]/.test(text)) return text;
-    // Integers that JavaScript would round keep their digits.
-    return /(^|[^\d.])\d{16}/.test(text) ? text.replace(STRING_OR_SPACE, '$1') : JSON.stringify(value);
+    // Integers that JavaScript would round keep their digits, and so do numbers that it would read as infinite.
+    return /(^|[^\d.])\d{16}|\d[eE]\+?\d{3}/.test(text) ? text.replace(STRING_OR_SPACE, '$1') : JSON.stringify(value);
   } catch {
     return JSON.stringify(output.replace(/\r?\n$/, ''));
   }

@@ -12,6 +12,10 @@ use serde_json::value::RawValue;
 const MAX_NAME_BYTES: usize = 32_767;
 const MAX_NAMES_BYTES: usize = 4 << 20;
 
+/// JSON has no word for an infinity, so it is written as a number that is too large for a double.
+pub(super) const INFINITY: &str = "1e999";
+pub(super) const NEGATIVE_INFINITY: &str = "-1e999";
+
 /// One cell of a row.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Cell<'t> {
@@ -24,11 +28,13 @@ pub enum Cell<'t> {
 }
 
 impl Cell<'_> {
-    /// Returns a string without its quotes, nothing for `null`, and any other value as JSON. So is a string with a lone
-    /// surrogate, which UTF-8 cannot represent.
+    /// Returns a string without its quotes, nothing for `null`, an infinity as pandas writes it, and any other value as
+    /// JSON. So is a string with a lone surrogate, which UTF-8 cannot represent.
     pub(super) fn text(&self) -> Cow<'_, str> {
         match self {
             Self::Empty | Self::Json("null") => "".into(),
+            Self::Json(INFINITY) => "inf".into(),
+            Self::Json(NEGATIVE_INFINITY) => "-inf".into(),
             Self::Error(message) => message.into(),
             Self::Json(json) if json.starts_with('"') => {
                 serde_json::from_str(json).map_or((*json).into(), |Name(text)| text)

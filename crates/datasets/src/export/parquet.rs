@@ -15,7 +15,7 @@ use parquet::file::writer::SerializedFileWriter;
 use parquet::schema::types::Type;
 use shared::limits::MAX_SAFE_INTEGER;
 
-use super::cells::{Cell, exact_double};
+use super::cells::{Cell, INFINITY, NEGATIVE_INFINITY, exact_double};
 
 /// Memory for the buffered values of one row group.
 const GROUP_BYTES: usize = 32 << 20;
@@ -30,6 +30,7 @@ fn types_of(cell: &Cell<'_>) -> u8 {
     match cell {
         Cell::Empty | Cell::Json("null") => ANY,
         Cell::Json("true" | "false") => BOOLEAN,
+        Cell::Json(INFINITY | NEGATIVE_INFINITY) => DOUBLE,
         Cell::Error(_) => 0,
         Cell::Json(json) => match json.parse::<i64>() {
             Ok(number) if number.unsigned_abs() <= MAX_SAFE_INTEGER => INTEGER | DOUBLE,

@@ -42,11 +42,10 @@ const PYTHON: &[Case] = &[
         "9\n-1",
         &["10.0", "ValueError 2:1 expected a nonnegative input"],
     ),
-    // Infinity becomes null as in scripts, so a search for a minimum may start from it.
     (
         "import math\ndef run(item): return math.inf, -math.inf",
         "1",
-        &["[null,null]"],
+        &["[1e999,-1e999]"],
     ),
     (
         "class Thing: pass\ndef run(item): return {'rows': [1, Thing()]}",

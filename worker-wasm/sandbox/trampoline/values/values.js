@@ -1,7 +1,7 @@
 // Values as they travel: what JSON has no form for, and what is said of it.
 //
-// Programs exchange `{"$bytes":"<base64>"}` in both directions, and get `{"$file":"<hash>"}` in items. What cannot be
-// sent is an error to them. Scripts get what `JSON.stringify` makes of it, and a note.
+// Programs exchange `{"$bytes":"<base64>"}` and infinities in both directions, and get `{"$file":"<hash>"}` in items. What
+// cannot be sent is an error to them. Scripts get what `JSON.stringify` makes of it, and a note.
 
 import {
   base64ToText, bufferLength, Bytes, define, eachOfMap, eachOfSet, freeze, getOwnPropertyDescriptor, getPrototypeOf,
@@ -202,8 +202,9 @@ function listOfSet(set) {
 function objectOfMap(map, name) {
   const object = { __proto__: null };
   eachOfMap(map, (value, key) => {
-    if (typeof key === 'string' || typeof key === 'number') define(object, key, value, true);
-    else lose(name, 'Map with keys that are no texts');
+    if (typeof key !== 'string' && typeof key !== 'number') lose(name, 'Map with keys that are no texts');
+    else if (key in object) lose(name, 'Map with two keys that are the same as text');
+    else define(object, key, value, true);
   });
   return object;
 }
@@ -241,10 +242,25 @@ function shapeOf(object, name) {
   return object;
 }
 
+// Stands for an infinity until the text is written, because `JSON.stringify` would write `null`.
+const INFINITY_MARK = 'infinity 6f1c9e52d7a4';
+
+// JSON has no word for an infinity, but parsers read a number that is too large as one.
+function withInfinities(json) {
+  let text = '';
+  let copied = 0;
+  for (let at = indexOf(json, INFINITY_MARK); at >= 0; at = indexOf(json, INFINITY_MARK, copied)) {
+    text += sliceText(json, copied, at - '"+'.length) + (json[at - 1] === '-' ? '-1e999' : '1e999');
+    copied = at + INFINITY_MARK.length + '"'.length;
+  }
+  return text + sliceText(json, copied);
+}
+
 // `JSON.stringify` asks it for what to write, as a method of the object around.
 function written(name, value) {
   while (depth > 0 && holders[depth] !== this) depth -= 1;
   const type = typeof value;
+  if (job.isProgram && (value === 1 / 0 || value === -1 / 0)) return (value < 0 ? '-' : '+') + INFINITY_MARK;
   if (type === 'number' && !isPlain(value)) change(value === 0 ? '-0' : textOf(value), value === 0 ? '0' : 'null');
   if (type === 'function' || type === 'symbol' || type === 'bigint') lose(name, type);
   // A date comes as what its own method made of it.
@@ -269,5 +285,6 @@ export function writeValue(value) {
   holders = { __proto__: null };
   names = { __proto__: null };
   depth = 0;
-  return stringify(value, written);
+  const json = stringify(value, written);
+  return json === undefined ? json : withInfinities(json);
 }

@@ -424,8 +424,8 @@ def _find_changes(members: Any, changed: set[str]) -> None:
     for value in members:
         kind = type(value)
         if kind is float:
-            if not math.isfinite(value):
-                changed.add("NaN or infinity")
+            if math.isnan(value):
+                changed.add("NaN")
         elif kind is list:
             _find_changes(value, changed)
         elif kind is dict:

@@ -1,6 +1,6 @@
 """Python's values as the JSON that devices get, and back.
 
-Other values are converted as in all of the cluster's languages: NaN and infinities are null,
+Other values are converted as in all of the cluster's languages: NaN is null,
 dates ISO text, sets sorted lists, bytes `{"$bytes": base64}`. A warning names each change.
 """
 
@@ -113,6 +113,9 @@ class Converter:
         if isinstance(value, float):
             if math.isfinite(value):
                 return float(value)
+            if math.isinf(value):
+                remedy = "" if self._warned is None else ", or use ClusterExecutor"
+                raise CannotTravel(f"{path} is {value}, which cannot travel as JSON: pass it as text{remedy}")
             return self._noted(None, path, "NaN", f"{value} arrives as None")
         if isinstance(value, bytes | bytearray | memoryview):
             return self._retyped(bytes(value), value, path, "bytes")
@@ -177,11 +180,12 @@ _items = Converter()
 
 
 def _has_labels(value: object) -> bool:
-    """Whether a frame or a series of pandas has an index that says more than its rows' positions."""
+    """Whether a frame or a series of pandas has any index but an unnamed 0 to n - 1."""
     index: Any = getattr(value, "index", None)
     if not hasattr(index, "names") or len(index) == 0:
         return False
-    return any(name is not None for name in index.names) or index.inferred_type != "integer"
+    is_named = any(name is not None for name in index.names)
+    return is_named or index.inferred_type != "integer" or list(index) != list(range(len(index)))
 
 
 def _sorted(members: Collection[Any]) -> list[Any]:
@@ -202,7 +206,7 @@ def _kind(value: object) -> str:
 def _advice(value: object) -> str:
     if _has_labels(value):
         rows = '.reset_index().to_dict("records")' if hasattr(value, "columns") else ".to_dict()"
-        return f"keep its labels with {rows}"
+        return f"keep its labels with {rows}, or drop them with .reset_index(drop=True)"
     if hasattr(value, "to_dict"):
         return 'pass its rows, with .to_dict("records")'
     if hasattr(value, "read"):
