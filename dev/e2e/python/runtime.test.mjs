@@ -87,6 +87,47 @@ test('a generator function yields rows, and a returned iterable stays one value'
   assert.match((await call(job('def run():\n  yield 1\n  yield object()'))).error, /^TypeError: result\.1 is of type object/);
 });
 
+test('infinities are kept, NaN is missing, and keys that would merge fail', async () => {
+  const code = 'from math import inf, nan\n[inf, {"-Infinity": -inf, inf: nan}, "\\\\\\" Infinity"]';
+  assert.deepEqual(await call(job(code)), [Infinity, { '-Infinity': -Infinity, inf: null }, '\\" Infinity']);
+  assert.match((await call(job('{1: {2}, "1": 3}'))).error, /two keys that are the same as text/);
+});
+
+test('arguments and fields reach their parameters, and defaults stay', async () => {
+  for (const [code, args, item, expected] of [
+    ['def run(item, offset=273.15, units="K", seed=5): return [offset, units, seed]', {}, {}, [273.15, 'K', 5]],
+    ['def run(item, rate=0.25, *, size=1): return [rate, size]', { size: 2 }, { rate: 0.5 }, [0.5, 2]],
+    ['def run(item, seed, index): return [seed, index]', {}, { seed: 9 }, [9, 0]],
+    ['def run(spin, angle, **rest): return [spin, angle, rest]', { seed: 4 }, { spin: 1, angle: 2, wind: 3 }, [1, 2, { wind: 3, seed: 4 }]],
+    ['def run(sample): return sample["reads"]', {}, { sample: 'a', reads: 7 }, 7],
+    ['def run(item, index=0): return item', {}, 3, 3],
+    ['def run(item, args=None): return args', { any: 1 }, 0, { any: 1 }],
+    ['def run(units="K"): return units', {}, undefined, 'K'],
+    ['rate = float(rate)\nrate + args["more"]', { rate: '2', more: 1 }, undefined, 3],
+  ]) {
+    assert.deepEqual(await call(job(code, { args, hasItems: item !== undefined }), item), expected, code);
+  }
+});
+
+test('a name with two sources or without a taker fails the whole job', async () => {
+  for (const [code, args, item, message] of [
+    ['def run(item, rate=0.25): return rate', { rat: 1 }, {}, /not take the argument `rat`: it takes rate$/],
+    ['def run(item, args): return args.get("rate", 1)', { rat: 1 }, {}, /argument `rat`/],
+    ['def run(item, **named): return named.get("rate", 1)', { rat: 1 }, {}, /argument `rat`/],
+    ['def run(rate): return rate', { rate: 1 }, {}, /argument `rate`/],
+    ['rate = 0.25\nrate', { rate: 1 }, {}, /argument `rate`/],
+    ['def run(item, rate): return rate', { rate: 1 }, { rate: 2 }, /`rate` is both an argument and a field/],
+    ['def run(item, index): return index', {}, { index: 2 }, /`index` is both a field of the item and its number/],
+    ['def run(item, index=0): return index', {}, {}, /`index` has a default/],
+  ]) {
+    const { error, stack } = await call(job(code, { args, hasItems: true }), item);
+    assert.match(error, message, code);
+    assert.equal(stack, 'job.py:');
+  }
+  const shard = await runtime.load(job('def run(offset=0): return offset'));
+  assert.match(shard(null, 0, 100, 0), /`offset` has a default/);
+});
+
 test('standard output is a complete text stream', async () => {
   const code = `import io, sys
 sys.stdout.reconfigure(line_buffering=True)

@@ -12,10 +12,10 @@ import sys
 import traceback
 import types
 
+from . import parameters
+
 FILE = 'job.py'
 OWN_FILES = (os.path.dirname(__file__), '<frozen importlib')
-# What a function may ask for by name beside the members of `args`.
-SHARD = ('index', 'units', 'offset', 'shard', 'seed', 'args')
 
 
 def module_of(name, **members):
@@ -32,12 +32,15 @@ class Script:
 
     def __init__(self, tree):
         self.wants_job = reads_job(tree)
+        self.takers = parameters.takers_of_script(tree)
         self.last = None
         if tree.body and isinstance(tree.body[-1], ast.Expr):
             self.last = compile(ast.Expression(tree.body.pop().value), FILE, 'eval')
         self.code = compile(tree, FILE, 'exec')
 
-    def __call__(self, known, item, has_item, job):
+    def __call__(self, inputs, item, has_item, job):
+        parameters.check_takers(inputs.arguments(), self.takers)
+        known = inputs.properties() | inputs.arguments()
         if has_item:
             known['item'] = item
         names = module_of('__main__', **{name: value for name, value in known.items() if name.isidentifier()})
@@ -73,50 +76,15 @@ class Function:
         names = module_of('job')
         exec(compile(tree, FILE, 'exec'), names)
         self.function = names[name]
-        self.name = name
         if not callable(self.function):
             raise TypeError(f'`{name}` is the name of what runs for each shard, and here it is no function')
         if inspect.iscoroutinefunction(self.function):
             raise TypeError(f'`{name}` is an `async def`, and nothing here waits for anything: write a plain `def`')
-        parameters = inspect.signature(self.function).parameters.values()
-        self.takes_all = any(it.kind is it.VAR_KEYWORD for it in parameters)
-        self.parameters = [it for it in parameters if it.kind not in (it.VAR_KEYWORD, it.VAR_POSITIONAL)]
-        self.item = self.parameter_of_item() if has_items else None
-        self.wants_job = self.item != 'job' and any(it.name == 'job' and it.default is it.empty for it in self.parameters)
+        self.signature = parameters.Signature(name, self.function, tree, has_items)
+        self.wants_job = self.signature.wants_job
 
-    def parameter_of_item(self):
-        names = [it.name for it in self.parameters if it.kind is not it.KEYWORD_ONLY]
-        if 'item' in (it.name for it in self.parameters):
-            return 'item'
-        if not names:
-            raise TypeError(f'`{self.name}` has no parameter that could take the item: write `def {self.name}(item):`')
-        return names[0]
-
-    def __call__(self, known, item, has_item, job):
-        given = []
-        named = {}
-        for parameter in self.parameters:
-            name = parameter.name
-            if has_item and name == self.item:
-                value = item
-            elif name in known:
-                value = known[name]
-            elif parameter.default is not parameter.empty:
-                value = parameter.default
-            elif name == 'job':
-                value = job
-            else:
-                raise TypeError(
-                    f'`{self.name}` wants `{name}`, which is neither in the args nor one of {", ".join(SHARD)}, job'
-                    + has_item * f'; `{self.item}` gets the whole item, so a column is `{self.item}["{name}"]`'
-                )
-            if parameter.kind is parameter.KEYWORD_ONLY:
-                named[name] = value
-            else:
-                given.append(value)
-        if self.takes_all:
-            taken = {it.name for it in self.parameters}
-            named |= {name: value for name, value in known.items() if name not in taken and name not in SHARD}
+    def __call__(self, inputs, item, _has_item, job):
+        given, named = self.signature.bind(inputs, item, job)
         return self.function(*given, **named)
 
 

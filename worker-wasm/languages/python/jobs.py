@@ -11,6 +11,7 @@ from typing import Any, Protocol
 
 from . import adapter, command, doubts, imports, overflow, seeding, streams, values
 from .job import Job, ShardHost, load_format
+from .parameters import ArgumentError, Inputs
 
 
 class Host(ShardHost, Protocol):
@@ -32,7 +33,7 @@ class Program:
         self.seed = seed
         self.streams: tuple[Any, Any] = (output[0].text(), output[1].text())
         self.modules: dict[str, ModuleType] = {}
-        self.call: Callable[[dict[str, Any], Any, bool, Job | None], Any] = lambda *_: None
+        self.call: Callable[[Inputs, Any, bool, Job | None], Any] = lambda *_: None
         self.wants_job = False
         self.yields_rows = False
         self.depends_on_seed = False
@@ -120,21 +121,18 @@ class Interpreter:
             return program.failure
         try:
             seeding.reseed(int(entropy))
-            known = values.load(self.args, self.file, self.content)
-            if not isinstance(known, dict):
-                known = {'args': known}
-            for name, value in zip(adapter.SHARD, (index, units, offset, index, self.seed, known), strict=True):
-                known.setdefault(name, value)
+            inputs = Inputs(values.load(self.args, self.file, self.content), index, units, offset, self.seed)
             has_item = item is not None
-            job = Job(self.host) if program.wants_job and 'job' not in known else None
+            job = Job(self.host) if program.wants_job and 'job' not in inputs.arguments() else None
             value = values.load(item, self.file, self.content) if has_item else None
             with overflow.Guard():
-                result = program.call(known, value, has_item, job)
+                result = program.call(inputs, value, has_item, job)
                 has_rows = program.yields_rows and isinstance(result, GeneratorType)
                 text, note = (job or values).dump_rows(result) if has_rows else values.dump(result)
             return f'={note}\n{text}'
         except BaseException as error:
-            answer: str = adapter.explain(error, not adapter.lacks_module(error))
+            fails_everywhere = isinstance(error, ArgumentError) or adapter.lacks_module(error)
+            answer: str = adapter.explain(error, not fails_everywhere)
             return answer
         finally:
             doubts.check_numpy()

@@ -12,6 +12,7 @@ mod redundancy;
 mod reuse;
 mod time_zone;
 mod typed_paths;
+mod unread_args;
 
 use std::collections::BTreeMap;
 use std::fmt::Display;
@@ -174,7 +175,7 @@ impl Program {
         let wheels = args.package.iter().filter(|it| is_wheel(it)).map(Path::new);
         let paths = files.iter().map(|(_, path)| path.as_path()).chain(wheels);
         limits::check_before_reading(server, &Vec::from_iter(paths.chain([Path::new(path)])))?;
-        program.read_code(path)?;
+        program.read_code(path, args)?;
         program.request.locale = match &args.locale {
             Some(text) => Some(locale::read(text)?),
             None if program.request.language.is_none() => locale::local(),
@@ -207,7 +208,7 @@ impl Program {
         self.downloads = None;
     }
 
-    fn read_code(&mut self, path: &str) -> Result<(), Failure> {
+    fn read_code(&mut self, path: &str, args: &ProgramArgs) -> Result<(), Failure> {
         self.request.language = language_of(path)?;
         let needs_gpu = self.request.requires.as_ref().is_some_and(|it| it.gpu);
         if needs_gpu && self.request.language.is_some() {
@@ -230,6 +231,11 @@ impl Program {
         let code = self.bundled(path, code)?;
         if !is_python && (self.project.is_some() || super::project::loads_files(&code)) {
             self.lookup_directory = Path::new(path).parent().map(Path::to_owned);
+        }
+        // Python's runtime checks its own arguments. Code that a program loads on the device may read any.
+        let may_load_code = self.lookup_directory.is_some() && !args.file.is_empty();
+        if !is_python && !may_load_code {
+            unread_args::check(&code, &args.arg)?;
         }
         if code.len() > MAX_INLINE_BYTES {
             // The text is UTF-8 by now, so the server must not apply its `coding:` line again.

@@ -252,7 +252,7 @@ mod slow {
 #[test]
 fn map_uploads_input_and_survives_a_broken_results_stream() {
     let directory = tempfile::tempdir().unwrap();
-    fs::write(directory.path().join("score.js"), "return item.zip").unwrap();
+    fs::write(directory.path().join("score.js"), "return item.zip + args.n").unwrap();
     fs::write(directory.path().join("in.csv"), "zip\n01\n02\n03\n").unwrap();
     let server = Routes::new(mapping);
     let args = [
@@ -939,7 +939,7 @@ fn the_same_command_resumes_its_job_after_a_signal_or_a_closed_pipe() {
             server.requests("post /api/jobs/run").len() > before
         };
         assert!(
-            submits(&[&map[..], &["--arg", "n=2"]].concat()),
+            submits(&[&map[..], &["--args-json", r#"{"n":2}"#]].concat()),
             "other arguments"
         );
         fs::write(directory.path().join("in.txt"), "2").unwrap();

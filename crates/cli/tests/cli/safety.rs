@@ -27,7 +27,7 @@ fn no_part_of_a_job_carries_a_known_key() {
     gzip.write_all(table.as_bytes()).unwrap();
     write("table.csv.gz", &gzip.finish().unwrap());
     write("table.csv", table.as_bytes());
-    write("f.js", b"return 1");
+    write("f.js", b"return args");
     write("f.wasm", b"\0asm\x01\0\0\0");
     write("key.js", format!("return '{KEY}'").as_bytes());
     write(

@@ -28,7 +28,7 @@ const PYTHON: &[Case] = &[
         ],
     ),
     (
-        "import datetime, random, sys\nbase = random.random()\ndef run(item, index, *, seed=0):\n  \
+        "import datetime, random, sys\nbase = random.random()\ndef run(item, index, *, seed):\n  \
          print('seen', item)\n  return {'when': datetime.date(2024, 1, 2), 'not': float('nan'), \
          'all': {3, 1, 2}, 'large': 2 ** 70, 'index': index, 'pair': (1, 2)}",
         "1",
@@ -88,7 +88,9 @@ async fn python(kind: BrowserKind) -> Result<()> {
     let script = directory.path().join("program.py");
     for (code, items, expected) in PYTHON {
         fs::write(&script, code)?;
-        let outcomes = map(&net, &script, items, &["--arg", "n=7"]).await?;
+        let takes_n = code.contains(", n)") || code.ends_with("+ n");
+        let flags: &[&str] = if takes_n { &["--arg", "n=7"] } else { &[] };
+        let outcomes = map(&net, &script, items, flags).await?;
         assert_eq!(outcomes.len(), expected.len(), "{code}\n{outcomes:?}");
         for (outcome, expected) in outcomes.iter().zip(*expected) {
             assert!(outcome.starts_with(expected), "{code}\n{outcome}");

@@ -68,6 +68,21 @@ const CASES: &[Case] = &[
         )],
     ),
     (
+        "return [1 / 0, { low: -1 / 0 }, Float32Array.of(1e50), 'Infinity']",
+        &["1"],
+        &[r#"[1e999,{"low":-1e999},[1e999],"Infinity"]"#],
+    ),
+    (
+        "function add(item, n) { return item + n }",
+        &["1"],
+        &["its parameter n would not get the argument n"],
+    ),
+    (
+        "(a, b) => a + b",
+        &["1"],
+        &["its second parameter is the job"],
+    ),
+    (
         "return item === 1 ? { rows: [1, Promise.resolve(2)] } : 'x'.repeat(1e6)",
         &["1", "2"],
         &[

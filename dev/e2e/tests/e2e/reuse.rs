@@ -16,7 +16,7 @@ use crate::long_shards::until;
 const DRAW: &str = "export default (item) => {
     if (item === 'bad') throw new Error('no');
     const run = crypto.getRandomValues(new Uint32Array(2)).join();
-    return { item, draw: Math.random(), run };
+    return { item, draw: Math.random(), run, n: args.n };
 };";
 
 struct Project<'n> {

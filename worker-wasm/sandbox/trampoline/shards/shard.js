@@ -8,6 +8,7 @@ import { parseValue } from '../values/values.js';
 import { checkpointValue, resumedFrom, withRestored } from '../environment/checkpoints.js';
 import { freshConsole, resetConsole } from '../environment/console.js';
 import { seededRandom, seedRandom, setRandom } from '../environment/random.js';
+import { checkParameters, refuseAsValue, TO_PRIMITIVE } from './parameters.js';
 import { bodyForShard, program, setMain } from './program.js';
 
 // A number of the table as a literal of the job would be: engines calculate several times as fast with
@@ -47,7 +48,12 @@ export const argsOfJob = () => (job.isProgram ? parseValue : parse)(job.args);
 // Calls the function that a job gave.
 function call(given, table, row, item) {
   if (typeof given !== 'function') throw new NativeTypeError('the default export is no function');
-  if (!job.isProgram) return given(argsOfJob(), freshConsole());
+  if (!job.isProgram) {
+    const args = argsOfJob();
+    const console = freshConsole();
+    checkParameters(given, args, console, args);
+    return given(args, console);
+  }
   const index = asLiteral(table[row + 1]);
   const context = {
     index,
@@ -64,7 +70,9 @@ function call(given, table, row, item) {
     progress: reportProgress,
     checkpoint: checkpointValue,
     restored: undefined,
+    [TO_PRIMITIVE]: refuseAsValue,
   };
+  checkParameters(given, item, context, context.args);
   G.args = context.args;
   return given(item, resumedFrom === null ? context : withRestored(context));
 }

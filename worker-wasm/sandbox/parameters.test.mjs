@@ -1,0 +1,38 @@
+// The functions that are refused because they expect their values by name.
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import vm from 'node:vm';
+import { sourceOf } from './module-source.mjs';
+
+const uncurry = (method) => Function.prototype.call.bind(method);
+const API = {
+  getOwnPropertyDescriptor: Reflect.getOwnPropertyDescriptor,
+  indexOf: uncurry(String.prototype.indexOf),
+  match: uncurry(RegExp.prototype.exec),
+  NativeTypeError: TypeError,
+  sliceText: uncurry(String.prototype.slice),
+  uncurry,
+};
+
+function check(code, item, args, isProgram = true) {
+  const checkParameters = vm.runInNewContext(`${sourceOf('shards/parameters')};checkParameters`, { ...API, job: { code, isProgram } });
+  checkParameters(vm.runInNewContext(`(${code})`), isProgram ? item : args, isProgram ? { args, index: 0 } : console, args);
+}
+
+test('a parameter that is named after a value which it would not get is refused', () => {
+  assert.throws(() => check('function add(a, b) { return a + b }', undefined, { a: 2, b: 40 }), /write \(item, \{ args: \{ a \} \}\)$/);
+  assert.throws(() => check('function add(a, b) { return a + b }', undefined, { a: 2, b: 40 }, false), /write \(\{ a \}\)$/);
+  assert.throws(() => check('async text => text.length', { id: 1, text: 'abc' }, {}), /would not get the field text/);
+  assert.throws(() => check('({ price }, rate) => price * rate', { price: 1, rate: 2 }, {}), /would not get the field rate/);
+  assert.throws(() => check('(item, rounded = true) => rounded', 1, {}), /its parameter rounded/);
+  assert.throws(() => check('(x, y, z) => z', 1, {}), /third parameter/);
+});
+
+test('a parameter that is used as the item or the job may have any name', () => {
+  check('(sample) => sample.reads', { sample: 'a', reads: 1 }, {});
+  check('(row) => ({ ...row })', { row: 1 }, {});
+  check('(row, context) => context.args.n', { context: 'text' }, { n: 1 });
+  check('(item, job) => 1', { item: 1, job: 2 }, { job: 3 });
+  check('(x, options = {}) => x', 1, {});
+  check('(data) => { const { n } = data; return n }', undefined, { data: 1, n: 2 }, false);
+});
