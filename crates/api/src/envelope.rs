@@ -14,6 +14,9 @@ use super::results::{COMPILE_ERROR_PREFIX, compile_error_position};
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct RunEnvelope {
+    /// The shard's number; only in the results of `collect` with `onShardError: "skip"`, where positions can differ from it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub shard: Option<u64>,
     /// The script returned.
     pub ok: bool,
     /// 0: returned; 1: threw; 124: timed out; 70: the executor failed or the result was too large.
@@ -121,6 +124,7 @@ impl RunEnvelope {
             ResultStatus::Threw | ResultStatus::TimedOut | ResultStatus::ExecutorFailed => None,
         };
         Self {
+            shard: None,
             ok: result.has_returned(),
             exit_code: result.status.exit_code(),
             duration_ms: match result.status {

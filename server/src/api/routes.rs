@@ -162,6 +162,7 @@ fn jobs_and_results() -> Vec<Route> {
                 )
                 .query("after", count(), "with order=done: the last 'seq' received")
                 .query("values", flag(), "0 sends null in place of each value")
+                .query("items", flag(), "adds its item to each line")
                 .query(
                     "summary",
                     flag(),

@@ -72,6 +72,13 @@ pub(crate) async fn retry(
                     "A job that failed as a whole cannot be retried; submit it again.",
                 ));
             }
+            Reopening::NothingFailed
+                if matches!(stored.outcome, Some(store::Outcome::Cancelled)) =>
+            {
+                return Err(ApiError::Conflict(
+                    "A cancelled job cannot be retried; submit it again.",
+                ));
+            }
             Reopening::NothingFailed => {
                 return Err(ApiError::Conflict(
                     "Nothing to retry: no item or shard of this job failed.",

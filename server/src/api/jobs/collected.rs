@@ -10,7 +10,7 @@ use futures_util::{Stream, StreamExt, TryStreamExt, stream};
 use http_api::{JobState, RunEnvelope};
 use serde_json::value::RawValue;
 use shared::ids::{JobId, ShardIndex};
-use shared::job::RunJs;
+use shared::job::{OnShardError, RunJs};
 use shared::wire::ShardResult;
 use store::{Store, StoreError};
 
@@ -85,11 +85,15 @@ impl Rows {
 
     fn page_json(&self, page: &[(ShardIndex, ShardResult)], is_first: bool) -> Vec<u8> {
         let mut text = Vec::new();
-        for (index, (_, result)) in page.iter().enumerate() {
+        let may_have_gaps = self.run.policy.on_shard_error == OnShardError::Skip;
+        for (index, (shard, result)) in page.iter().enumerate() {
             if index > 0 || !is_first {
                 text.push(b',');
             }
-            let envelope = RunEnvelope::new(result, &self.run.args, self.run.timeout_ms);
+            let envelope = RunEnvelope {
+                shard: may_have_gaps.then_some(shard.0),
+                ..RunEnvelope::new(result, &self.run.args, self.run.timeout_ms)
+            };
             serde_json::to_writer(&mut text, &envelope).expect("writing to a Vec cannot fail");
         }
         text

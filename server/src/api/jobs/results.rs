@@ -10,6 +10,7 @@ mod table;
 
 use std::collections::HashMap;
 use std::str::FromStr;
+use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Json;
@@ -23,7 +24,9 @@ use futures_util::{StreamExt, TryStreamExt, stream};
 use http_api::{ItemError, RESULT_FORMATS, ResultsEnd, ResultsSummary};
 use scheduler::Ending;
 use shared::ids::{JobId, ShardIndex};
+use shared::job::OnShardError;
 use shared::wire::ShardResult;
+use store::blobs::items::Items;
 use store::{Arrival, Outcome, Receipt, StoreError, StoredJob, Viewer};
 use tokio::time::{Instant, timeout};
 use tokio_util::io::ReaderStream;
@@ -76,6 +79,8 @@ struct Params {
     summary: bool,
     /// Send `null` in place of each value.
     omits_values: bool,
+    /// Send each result's item too.
+    has_items: bool,
     csv_options: CsvOptions,
 }
 
@@ -113,7 +118,12 @@ impl Params {
                 "summary and values need format=ndjson, and a summary cannot be followed.",
             ));
         }
+        let has_items = flag(query, "items")?;
+        if has_items && order == Order::Done {
+            return Err(bad_request("items needs order=index."));
+        }
         Ok(Self {
+            has_items,
             summary,
             omits_values,
             format,
@@ -185,7 +195,13 @@ pub(crate) async fn results(
         false => None,
     };
     let end = params.from.saturating_add(params.limit);
+    let data = stored.spec.program().and_then(|program| program.data);
+    let items = match data.filter(|_| params.has_items) {
+        Some(data) => app.storage.stored_items(data.dataset).await?,
+        None => None,
+    };
     let reader = Reader {
+        items,
         total: stored.spec.plan().total_shards(),
         app,
         job,
@@ -226,11 +242,17 @@ pub(crate) async fn results(
     Ok((headers, body).into_response())
 }
 
-/// Names a download, so that the results of a job that is not done cannot pass for all of them.
+/// Whether some items or shards have no row, not even one with an error.
+fn lacks_rows(stored: &StoredJob) -> bool {
+    let skips = stored.spec.policy().on_shard_error == OnShardError::Skip;
+    state::ending(stored) != Some(Ending::Done) || (skips && stored.progress.failed_shards > 0)
+}
+
+/// Names a download, so that a part of the results cannot pass for all of them.
 fn file_name(stored: &StoredJob, extension: &str) -> String {
-    match state::ending(stored) {
-        Some(Ending::Done) => format!("results.{extension}"),
-        Some(Ending::Failed | Ending::Cancelled) | None => format!("results.partial.{extension}"),
+    match lacks_rows(stored) {
+        false => format!("results.{extension}"),
+        true => format!("results.partial.{extension}"),
     }
 }
 
@@ -293,6 +315,8 @@ async fn download(
             .stored_items(data.dataset)
             .await?
             .map_or(Input::Gone, Input::Items),
+        // An archive's files are named by their indexes anyway.
+        None if lacks_rows(stored) && params.format != Format::Zip => Input::Indexes,
         None => Input::None,
     };
     let range = params.from..params.from.saturating_add(params.limit);
@@ -382,6 +406,8 @@ struct Reader {
     job: JobId,
     total: u64,
     keeps_rows: bool,
+    /// The job's dataset, if the client wants the items.
+    items: Option<Arc<Items>>,
     params: Params,
     /// The position of the next result to write, in the requested order.
     next: u64,
@@ -408,8 +434,14 @@ impl Reader {
             if self.params.omits_values {
                 rows.iter_mut().for_each(|row| row.result.value = None);
             }
+            let mut page = Vec::new();
+            if let Some(items) = self.items.clone() {
+                let indexes = rows.iter().map(|row| row.shard).collect();
+                page = source::read(|| source::page_of_items(items, indexes)).await?;
+                rows.truncate(page.len());
+            }
             let mut text = Vec::new();
-            let written = self.write(&rows, has_ended, &mut text);
+            let written = self.write(&rows, &page, has_ended, &mut text);
             if !written && has_ended {
                 self.close(&mut text).await?;
             }
@@ -499,9 +531,15 @@ impl Reader {
         Ok(single.into_iter().map(arrival).collect())
     }
 
-    /// Writes the rows that are next in order, and returns whether there were any.
-    fn write(&mut self, rows: &[Arrival], has_ended: bool, text: &mut Vec<u8>) -> bool {
-        let first = self.next;
+    /// Writes the rows that are next in order, and returns whether there were any. `items` has one for each row, or none.
+    fn write(
+        &mut self,
+        rows: &[Arrival],
+        items: &[String],
+        has_ended: bool,
+        text: &mut Vec<u8>,
+    ) -> bool {
+        let (first, mut items) = (self.next, items.iter().map(String::as_str));
         for row in rows {
             // In index order, wait for earlier items that have not finished.
             let is_early = self.params.order == Order::Index && row.position > self.next + 1;
@@ -513,7 +551,7 @@ impl Reader {
                 text.extend_from_slice(if is_first { b"[\n" } else { b",\n" });
             }
             let seq = (self.params.order == Order::Done).then_some(row.position);
-            lines::write_with_rows(row.shard, seq, &row.result, text);
+            lines::write_with_rows(row.shard, seq, items.next(), &row.result, text);
             if self.params.format == Format::Ndjson {
                 text.push(b'\n');
             }

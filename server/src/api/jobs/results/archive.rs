@@ -48,7 +48,7 @@ pub(super) async fn check(
     let invalid = |problem| ApiError::BadRequest(format!("name {problem}."));
     let template = NameTemplate::new(name).map_err(invalid)?;
     let items = match input {
-        Input::None => None,
+        Input::None | Input::Indexes => None,
         Input::Items(items) => Some(items),
         Input::Gone => return Ok(Some(template.by_index())),
     };

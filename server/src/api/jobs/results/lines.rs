@@ -19,14 +19,19 @@ pub(in crate::api::jobs) fn write(
     write_as(|_| None, index, seq, result, text);
 }
 
-/// As [`write()`], with a generator's result as `rows`.
+/// As [`write()`], with a generator's result as `rows`, and the JSON of `item` as the last field.
 pub(super) fn write_with_rows(
     index: ShardIndex,
     seq: Option<u64>,
+    item: Option<&str>,
     result: &ShardResult,
     text: &mut Vec<u8>,
 ) {
     write_as(outputs::rows, index, seq, result, text);
+    if let Some(item) = item {
+        text.pop();
+        write!(text, r#","item":{item}}}"#).expect("writing to a Vec cannot fail");
+    }
 }
 
 fn write_as(

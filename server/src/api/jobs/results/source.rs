@@ -90,6 +90,8 @@ pub(super) enum Input {
     /// The job has no dataset, or its results carry their items.
     None,
     Items(Arc<Items>),
+    /// The job has no dataset, and lacks some shards' results, so each of the others goes beside its index.
+    Indexes,
     /// The dataset no longer exists. Each item is replaced by its index and the reason.
     Gone,
 }
@@ -220,28 +222,45 @@ fn beside_items(
     mut results: Vec<(ShardIndex, ShardResult)>,
     input: Input,
 ) -> io::Result<VecDeque<Entry>> {
-    if matches!(input, Input::Gone) {
-        let reason = serde_json::Value::from(DATASET_GONE);
+    if matches!(input, Input::Gone | Input::Indexes) {
+        let reason = match input {
+            Input::Gone => format!(
+                r#","missing input":{}"#,
+                serde_json::Value::from(DATASET_GONE)
+            ),
+            Input::None | Input::Items(_) | Input::Indexes => String::new(),
+        };
         let entries = results.into_iter().map(|(index, result)| {
-            let item = format!(r#"{{"index":{index},"missing input":{reason}}}"#);
+            let item = format!(r#"{{"index":{index}{reason}}}"#);
             Entry::new(index, Some(&item), result)
         });
         return Ok(entries.collect());
     }
-    let mut text = None;
-    if let (Input::Items(items), Some((first, _)), Some((last, _))) =
-        (input, results.first(), results.last())
-    {
-        let end = items.page_end(first.0..last.0 + 1)?;
-        results.retain(|(index, _)| index.0 < end);
-        let shards = results.iter().map(|(index, _)| *index).collect();
-        text = Some(Slice::new(items, shards).read()?);
+    let mut page = Vec::new();
+    if let Input::Items(items) = input {
+        page = page_of_items(items, results.iter().map(|(index, _)| *index).collect())?;
+        results.truncate(page.len());
     }
-    let mut items = text.iter().flat_map(|text| text.split('\n'));
+    let mut items = page.iter().map(String::as_str);
     let entries = results.into_iter();
     Ok(entries
         .map(|(index, result)| Entry::new(index, items.next(), result))
         .collect())
+}
+
+/// Reads the JSON of the first of these items, as many as fit into one page. `indexes` are in ascending order.
+pub(super) fn page_of_items(
+    items: Arc<Items>,
+    mut indexes: Vec<ShardIndex>,
+) -> io::Result<Vec<String>> {
+    let Some((first, last)) = indexes.first().zip(indexes.last()) else {
+        return Ok(Vec::new());
+    };
+    let end = items.page_end(first.0..last.0 + 1)?;
+    indexes.retain(|index| index.0 < end);
+    let count = indexes.len();
+    let text = Slice::new(items, indexes).read()?;
+    Ok(text.split('\n').take(count).map(str::to_owned).collect())
 }
 
 /// Runs file operations on a thread that may block.
