@@ -37,7 +37,7 @@ fn summing(log: &'static str) -> Routes {
 #[test]
 fn argument_keeps_its_digits_or_is_refused() {
     let (server, directory) = (summing(""), tempfile::tempdir().unwrap());
-    fs::write(directory.path().join("f.js"), "return 1").unwrap();
+    fs::write(directory.path().join("f.js"), "return args").unwrap();
     let run = |flags: &[&str]| {
         cluster(
             &server,
