@@ -52,7 +52,8 @@ impl SelfSigned {
         let key = match storage.load(KEY, |text| Ok(KeyPair::from_pem(text)?))? {
             Some(key) => key,
             None => {
-                let key = KeyPair::generate()?;
+                // ring signs a handshake much faster with this curve than with rcgen's default.
+                let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
                 storage.save_blocking(KEY, &key.serialize_pem())?;
                 key
             }
