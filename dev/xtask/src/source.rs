@@ -40,7 +40,7 @@ pub(crate) fn read_all(root: &Path) -> Result<Vec<File>> {
 fn is_generated(directory: &str) -> bool {
     matches!(
         directory,
-        "target" | "dist" | "dist.new" | "dist-test" | "data" | "node_modules"
+        "target" | "dist" | "dist.new" | "data" | "node_modules"
     )
 }
 

@@ -157,37 +157,35 @@ pub(crate) fn require_node() -> Result<()> {
     build_pages::check_node_version().map_err(anyhow::Error::msg)
 }
 
-/// Installs the locked dependencies of the npm package in `directory` if they are missing.
+/// Installs the locked dependencies of the npm package in `directory`, unless exactly those are installed.
 pub(crate) fn ensure_node_modules(directory: &Path) -> Result<()> {
-    if directory.join("node_modules/.package-lock.json").exists() {
-        return Ok(());
-    }
-    require_node()?;
-    let mut npm = Command::new(NPM);
-    npm.args(["ci", "--ignore-scripts", "--no-audit", "--no-fund"]);
-    run(npm.current_dir(directory))
+    let lock = hex_sha256(&std::fs::read(directory.join("package-lock.json"))?);
+    ensure_directory(&directory.join("node_modules"), &lock, || {
+        require_node()?;
+        let mut npm = Command::new(NPM);
+        npm.args(["ci", "--ignore-scripts", "--no-audit", "--no-fund"]);
+        run(npm.current_dir(directory))
+    })
 }
 
-/// Returns the path of a Python program in a virtual environment. If it is missing, runs `pip install` with
-/// these arguments in `place` first.
+/// Returns the path of a Python program in a virtual environment, which `pip install` fills with these arguments in
+/// `place`, unless it has done so before.
 pub(crate) fn ensure_python_program(
     directory: &Path,
     program: &str,
     arguments: &[&str],
     place: &Path,
 ) -> Result<PathBuf> {
-    let path = venv_program(directory, program);
-    if !path.exists() {
+    ensure_directory(directory, &arguments.join(" "), || {
         ensure!(
             ensure_python()?,
             "{program} needs Python 3.10 or newer with its module venv: install it"
         );
-        let mut python = Command::new(PYTHON);
-        run(python.args(["-m", "venv", "--clear"]).arg(directory))?;
+        run(Command::new(PYTHON).args(["-m", "venv"]).arg(directory))?;
         let mut pip = Command::new(venv_program(directory, "pip"));
-        run(pip.args(PIP_INSTALL).args(arguments).current_dir(place))?;
-    }
-    Ok(path)
+        run(pip.args(PIP_INSTALL).args(arguments).current_dir(place))
+    })?;
+    Ok(venv_program(directory, program))
 }
 
 /// Installs a package from conda-forge into `directory`, unless it is there.
