@@ -3,7 +3,8 @@
 import ast
 import inspect
 from collections.abc import Callable, Collection
-from typing import Any, NamedTuple
+from dataclasses import dataclass
+from typing import Any
 
 #: Built-ins through which a script can read a global without naming it.
 _REFLECTION = {'eval', 'exec', 'globals', 'locals', 'vars'}
@@ -13,7 +14,8 @@ class ArgumentError(TypeError):
     """The job's values do not fit the program's names, so no device can run it."""
 
 
-class Inputs(NamedTuple):
+@dataclass
+class Inputs:
     """The values of one shard, except for its item."""
 
     args: Any
@@ -30,7 +32,7 @@ class Inputs(NamedTuple):
 
     def properties(self) -> dict[str, Any]:
         """The job's own values by name."""
-        return {**self._asdict(), 'shard': self.index}
+        return {**vars(self), 'shard': self.index}
 
 
 class Usage:
