@@ -108,7 +108,7 @@ async fn incremental_map_reuses_results_or_says_why_not() -> Result<()> {
     let _tabs = net.join_two().await?;
     computes_only_new_and_failed_items(&net).await?;
 
-    let project = Project::new(&net, "return item + item")?;
+    let project = Project::new(&net, "return item + item + (args.n ?? '')")?;
     project.write("table", "1")?;
     project.write("out.json", "the user's own")?;
     project
