@@ -1,9 +1,11 @@
 // The same command lines through GNU parallel and `cluster map`. The end-to-end test `projects::gnu_parallel` runs this.
 import assert from 'node:assert/strict';
-import { spawnSync } from 'node:child_process';
+import { spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
 import fs from 'node:fs';
 import path from 'node:path';
 import { after, before, test } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
 
 import { leftoverScript, NODE } from '../e2e/python/leftovers.mjs';
 import { BIN, Harness, ROOT } from './harness.mjs';
@@ -91,6 +93,7 @@ const [from, to]: string[] = process.argv.slice(2);
 fs.createReadStream(from).pipe(zlib.createGzip()).pipe(zlib.createGunzip()).pipe(fs.createWriteStream(to));
 `,
   'throw.js': "console.log('before');\n(async () => { await null; throw new Error('bad'); })();",
+  'many.js': "for (let at = 0; at < 300; at += 1) require('fs').writeFileSync(`in/${at}.part`, String(at % 7).repeat(10_000));",
   'function.js': 'export default (item) => item;',
   'function.py': 'def run(item):\n    return item\n',
 };
@@ -273,7 +276,9 @@ for (const [line, status, message] of REFUSED) {
 
 test("no item replaces another item's file, and no name that a device chose replaces one of the user's", () => {
   const shared = onCluster('$P $T append log ::: a b');
-  assert.deepEqual([shared.status, shared.files['here/log'][1]], [4, 'a\n']);
+  // The item that ends first gets the file, and the other fails.
+  const failed = /the first is (.): it changed log/.exec(shared.stderr)?.[1];
+  assert.deepEqual([shared.status, shared.files['here/log'][1]], [4, { a: 'b\n', b: 'a\n' }[failed]]);
   const own = onCluster("echo mine > in/a.txt.bak; $P --collect 'in/*.bak' $T backup ::: in/a.txt");
   assert.deepEqual([own.status, own.files['here/in/a.txt.bak'][1]], [4, 'mine\n']);
 });
@@ -291,6 +296,69 @@ test('a single run of a WASI command fails if it loses a file, unless that is di
   const [lost, discarded] = ['', "--collect '!*.log'"].map((flag) => onCluster(`cluster run $T ${flag} -- append a.log x`));
   assert.match(lost.stderr, /nothing collected a\.log/);
   assert.deepEqual([lost.status, discarded.status, discarded.stdout], [3, 0, '']);
+});
+
+const NOTES = ['0.txt', '1.txt', '2.txt', '3.txt', '4.txt', '5.txt'];
+// More than a pipe holds, so a command whose output is not read stops at its first item.
+const PRINTED_BYTES = 300_000;
+const MARK = `const fs = require('fs');
+const name = process.argv[2];
+while (fs.readFileSync(name, 'utf8') === 'endless');
+fs.appendFileSync(name, '+');
+fs.writeFileSync(name + '.out', name);
+process.stdout.write(name[6].repeat(${PRINTED_BYTES}));
+`;
+const jobsIn = (text) => [...text.matchAll(/^Job ([0-9a-f-]{36})$/gm)].map((it) => it[1]);
+const notes = () => Object.fromEntries(fs.readdirSync(harness.path('notes')).map((name) => [name, harness.read(`notes/${name}`).toString()]));
+const MARKED = Object.fromEntries(NOTES.flatMap((name) => [[name, 'text+'], [`${name}.out`, `notes/${name}`]]));
+const ALL_PRINTED = NOTES.map((name) => name[0].repeat(PRINTED_BYTES)).join('');
+
+/** Starts a map that changes each of the notes, and sends Ctrl-C once it has written a file. Returns its arguments and its job. */
+async function interrupted(options, first = 'text') {
+  fs.rmSync(harness.path('notes'), { recursive: true, force: true });
+  for (const name of NOTES) harness.write(`notes/${name}`, name === NOTES[0] ? first : 'text');
+  harness.write('mark.js', MARK);
+  const args = ['map', ...options, 'mark.js', '{}', '{}.out', ':::', ...NOTES.map((name) => `notes/${name}`)];
+  const command = spawn(path.join(BIN, 'cluster'), args, { cwd: harness.directory, env: harness.env, stdio: ['ignore', 'pipe', 'pipe'], timeout: 120_000 });
+  let said = '';
+  command.stderr.on('data', (text) => (said += text));
+  const ended = Promise.all([once(command, 'exit'), once(command.stderr, 'end')]);
+  const hasWritten = () => fs.readdirSync(harness.path('notes')).some((name) => name.endsWith('.out'));
+  while (command.exitCode === null && !hasWritten()) await sleep(10);
+  command.kill('SIGINT');
+  const [[status]] = await ended;
+  command.stdout.destroy();
+  assert.equal(status, 130, said);
+  assert.ok(hasWritten(), said);
+  assert.deepEqual(Object.keys(notes()).filter((name) => !(name in MARKED)), []);
+  return { args, job: jobsIn(said)[0] };
+}
+
+test('an interrupted map continues its job, changes no file twice, and frees what it has received', async () => {
+  const { args, job } = await interrupted(['--file', 'notes']);
+  const { stdout, stderr } = await harness.cluster(...args);
+  assert.deepEqual(jobsIn(stderr), [job]);
+  assert.ok(stdout === ALL_PRINTED);
+  assert.deepEqual(notes(), MARKED);
+  await assert.rejects(harness.cluster('results', job), /The server has deleted results/);
+  assert.deepEqual(fs.readdirSync(harness.path('.cache/cluster/maps')), []);
+});
+
+test('files appear behind a slow item, and an edited input gets a new job in place of the first', async () => {
+  const { args, job } = await interrupted(['--output', 'notes/all.log'], 'endless');
+  harness.write('notes/0.txt', 'text');
+  await harness.cluster(...args);
+  const { 'all.log': joined, ...others } = notes();
+  assert.ok(joined === ALL_PRINTED);
+  assert.deepEqual(others, MARKED);
+  const state = await fetch(`${harness.env.CLUSTER_HOST}/api/jobs/${job}`, { headers: { authorization: `Bearer ${harness.env.CLIENT_API_KEY}` } });
+  assert.equal((await state.json()).controlState, 'cancelled');
+});
+
+test('a result of many files arrives whole', () => {
+  const { files, status, stderr } = onCluster("$P --collect 'in/*.part' many.js ::: a");
+  assert.equal(status, 0, stderr);
+  for (let at = 0; at < 300; at += 1) assert.ok(files[`here/in/${at}.part`][1] === String(at % 7).repeat(10_000), `file ${at}`);
 });
 
 test('resvg converts a directory tree', async () => {

@@ -204,14 +204,35 @@ impl Client {
 
     /// Submits a program. `key` is a random idempotency key: calls with the same one create one job.
     pub fn run(&self, request: &RunRequest, key: &str) -> Result<Submission, CallError> {
+        self.run_at("/api/jobs/run", request, key)
+    }
+
+    /// As [`Self::run`], for a job whose results [`Self::acknowledge`] deletes.
+    pub fn run_acknowledged(
+        &self,
+        request: &RunRequest,
+        key: &str,
+    ) -> Result<Submission, CallError> {
+        self.run_at("/api/jobs/run?acknowledge=1", request, key)
+    }
+
+    /// Deletes a job's results and their files, up to position `seq` in their order of arrival.
+    pub fn acknowledge(&self, job: &str, seq: u64) -> Result<(), CallError> {
+        let body = json!({"received": {job: seq}}).to_string();
+        let response = self.ask(Method::POST, "/api/calls", Some(body.into()))?;
+        match response.status.is_success() {
+            true => Ok(()),
+            false => self.read::<IgnoredAny>(response).map(drop),
+        }
+    }
+
+    fn run_at(&self, path: &str, request: &RunRequest, key: &str) -> Result<Submission, CallError> {
         self.check_revision()?;
         let body = serde_json::to_vec(request).expect("a request has no unserialisable part");
         let headers = [self.authorization(), ("idempotency-key", key)];
         let response = loop {
             let body = Some(body.clone());
-            let response = self
-                .http
-                .send(Method::POST, "/api/jobs/run", &headers, body)?;
+            let response = self.http.send(Method::POST, path, &headers, body)?;
             // The server is still processing an earlier request with this key, whose connection broke.
             let is_in_flight = response.status == StatusCode::CONFLICT
                 && response.headers.contains_key(RETRY_AFTER);

@@ -23,6 +23,13 @@ const CHUNK_BYTES: usize = 64 << 10;
 /// Consecutive streams that end without a single line before that is reported.
 const MAX_EMPTY_STREAMS: u32 = 3;
 
+/// The order of a stream's lines.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Order {
+    Index,
+    Arrival,
+}
+
 /// One line of an NDJSON results stream.
 #[derive(Debug)]
 pub struct Line<'l> {
@@ -69,7 +76,18 @@ impl Client {
         poll: PollOptions,
         take: impl FnMut(Result<Line<'_>, &CallError>) -> Result<(), E>,
     ) -> Result<ResultsEnd, E> {
-        self.follow_lines(job, from, "", poll, take)
+        self.follow_lines(job, from, (Order::Index, ""), poll, take)
+    }
+
+    /// As [`Self::follow_results`], but in the order of arrival, for the results after position `seq`. Each has its `seq`.
+    pub fn follow_arrivals<E: From<CallError>>(
+        &self,
+        job: &str,
+        seq: u64,
+        poll: PollOptions,
+        take: impl FnMut(Result<Line<'_>, &CallError>) -> Result<(), E>,
+    ) -> Result<ResultsEnd, E> {
+        self.follow_lines(job, seq, (Order::Arrival, ""), poll, take)
     }
 
     /// As [`Self::follow_results`] from the first result, but with only notes and errors: every value is `null`.
@@ -79,7 +97,7 @@ impl Client {
         poll: PollOptions,
         take: impl FnMut(Result<Line<'_>, &CallError>) -> Result<(), E>,
     ) -> Result<ResultsEnd, E> {
-        self.follow_lines(job, 0, "&values=0", poll, take)
+        self.follow_lines(job, 0, (Order::Index, "&values=0"), poll, take)
     }
 
     /// Returns the counts, notes and first error of a job's results so far.
@@ -98,7 +116,7 @@ impl Client {
         &self,
         job: &str,
         from: u64,
-        query: &str,
+        (order, query): (Order, &str),
         poll: PollOptions,
         mut take: impl FnMut(Result<Line<'_>, &CallError>) -> Result<(), E>,
     ) -> Result<ResultsEnd, E> {
@@ -106,8 +124,12 @@ impl Client {
         let mut health = StreamHealth::Untried;
         let mut empty_streams = 0;
         loop {
+            let query = match order {
+                Order::Index => format!("from={next}{query}"),
+                Order::Arrival => format!("order=done&after={next}{query}"),
+            };
             let opened = poll.retry(
-                || self.open_from(job, next, query, &mut health),
+                || self.open_from(job, &query, &mut health),
                 |error| take(Err(error)),
             )?;
             let Some((stream, follows)) = opened else {
@@ -116,15 +138,17 @@ impl Client {
             let mut lines = Lines::new(stream);
             let first = next;
             while let Some(line) = lines.next() {
-                let line = line.map_err(|_| self.invalid_response())?;
+                let mut line = line.map_err(|_| self.invalid_response())?;
                 if let Some(end) = line.result.end {
                     return Ok(end);
                 }
-                // A polled response may have gaps, so stop at the first one.
-                if !follows && line.result.index != Some(next) {
-                    break;
-                }
-                next = line.result.index.map_or(next, |index| index + 1);
+                next = match order {
+                    // The stand-in for an unreadable line has no position.
+                    Order::Arrival => *line.result.seq.get_or_insert(next + 1),
+                    // A polled response may have gaps, so stop at the first one.
+                    Order::Index if !follows && line.result.index != Some(next) => break,
+                    Order::Index => line.result.index.map_or(next, |index| index + 1),
+                };
                 take(Ok(line))?;
             }
             if follows {
@@ -145,12 +169,11 @@ impl Client {
         }
     }
 
-    /// Opens the results from index `next`, and returns whether the response follows the job. A running job is polled
+    /// Opens the results that `query` selects, and returns whether the response follows the job. A running job is polled
     /// instead if a proxy buffers streams. Returns `None` if this call detected the buffering.
     fn open_from(
         &self,
         job: &str,
-        next: u64,
         query: &str,
         health: &mut StreamHealth,
     ) -> Result<Option<(impl Read + use<>, bool)>, CallError> {
@@ -160,7 +183,7 @@ impl Client {
             StreamHealth::Untried | StreamHealth::Buffered => FIRST_EVENT_TIMEOUT,
         };
         let follow = if follows { "follow=1&" } else { "" };
-        let path = format!("/api/jobs/{job}/results?{follow}from={next}{query}");
+        let path = format!("/api/jobs/{job}/results?{follow}{query}");
         match self.open_results(&path, silence) {
             Err(CallError::Unreachable(error))
                 if *health == StreamHealth::Untried

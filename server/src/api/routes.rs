@@ -53,6 +53,11 @@ fn jobs_and_results() -> Vec<Route> {
         at("/api/jobs/run").post(
             jobs::submit_program,
             Operation::submit("Runs a program over your data")
+                .query(
+                    "acknowledge",
+                    json!({"type": "integer", "enum": [0, 1]}),
+                    "1 if the client will name the job in 'received' of POST /api/calls, which frees its results",
+                )
                 .takes::<RunRequest>(json!({"code": "return 6 * args.n", "args": {"n": 7}}))
                 .repeatable()
                 .gives::<JobCreated>(201)
@@ -192,7 +197,7 @@ fn jobs_and_results() -> Vec<Route> {
                 .error(409, "a table or archive was requested before the job ended")
                 .error(
                     410,
-                    "the results of function calls were received, or have expired",
+                    "the results were acknowledged by their client, or have expired",
                 ),
         ),
         at("/api/jobs/{job}/request").get(

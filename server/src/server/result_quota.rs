@@ -15,7 +15,12 @@ pub(crate) async fn watch(app: App) {
     loop {
         match app.storage.exceeded_quota(&*app.client_keys).await {
             Ok(lack) if lack != reported => {
-                if matches!(lack, QuotaExceeded::Total(_)) {
+                let is_disk_full = app.storage.metrics().full == Some(http_api::StorageLimit::Disk);
+                if lack != QuotaExceeded::NOBODY && is_disk_full {
+                    tracing::warn!(
+                        "the disk of DATA_DIR is nearly full; jobs that store results wait until space is freed"
+                    );
+                } else if matches!(lack, QuotaExceeded::Total(_)) {
                     tracing::warn!(
                         "storage quota reached (STORAGE_MAX_BYTES); jobs that store results wait until space is freed"
                     );

@@ -151,6 +151,28 @@ async fn results_after_the_acknowledged_seq_stay_readable_in_completion_order() 
     }
 }
 
+#[tokio::test]
+async fn results_of_a_job_over_a_dataset_can_be_acknowledged() {
+    let server = TestServer::with(QUOTA).await;
+    let client = &server.client;
+    let dataset = client.send("POST", "/api/datasets?format=ndjson", &[], b"1\n2\n".into());
+    let mut job = json!({"code": "return 1", "items": dataset.await.json()["dataset"]});
+    let id = client.submit("/api/jobs/run?acknowledge=1", &job).await;
+    tokio::spawn(server.worker().await.work(|_| "1".to_owned()));
+    let results = format!("/api/jobs/{id}/results?order=done");
+    client.get(&format!("{results}&follow=1")).await;
+
+    client.post(PATH, &json!({"received": {&id: 1}})).await;
+    let rest = client.get(&format!("{results}&after=1")).await;
+    assert_eq!(first_line(&rest)["seq"], 2);
+    let gone = client.get(&results).await.error(410);
+    assert!(gone.contains("run that command again"), "{gone}");
+
+    job["reducer"] = json!({"type": "count"});
+    let refused = client.post("/api/jobs/run?acknowledge=1", &job).await;
+    assert!(refused.error(400).contains("neither reducer nor reuse"));
+}
+
 /// Polls a job until `is_reached` accepts its state.
 async fn until(server: &TestServer, job: &str, is_reached: impl Fn(&Value) -> bool) {
     let reached = async {

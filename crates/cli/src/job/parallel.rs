@@ -6,9 +6,15 @@
 mod arguments;
 mod changes;
 mod expansions;
+mod history;
 mod interpreter;
+mod jobs;
+mod journal;
 mod layout;
+mod printer;
+mod receipts;
 mod results;
+mod staging;
 mod task;
 mod template;
 mod upload;
@@ -17,20 +23,21 @@ mod values;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use sdk::Client;
 use serde_json::json;
+use shared::ids::Digest32;
+use shared::plan::RandomMode;
 
 use crate::connection::groups;
 use crate::connection::settings::ServerArgs;
 use crate::job::program::{Program, ProgramArgs};
-use crate::job::resume::Bookmark;
 use crate::job::{device_path, discovery, input, trial};
 use crate::terminal::failure::Failure;
 use crate::terminal::{interrupt, output};
 pub(crate) use arguments::{ParallelArgs, rearranged};
 pub(crate) use interpreter::is_script;
+use jobs::Map;
 use layout::Layout;
-use results::Policy;
+use printer::Policy;
 use task::{Recipe, Task};
 use template::Template;
 
@@ -89,12 +96,13 @@ fn run(
     let tasks: Vec<Task> = tasks.collect::<Result<_, _>>()?;
     let output = output.filter(|it| *it != "-").map(PathBuf::from);
     if let Some(output) = &output {
-        results::check_output(output, &tasks)?;
+        printer::check_output(output, &tasks)?;
     }
     args.program = Some(path);
     let mut program = Program::read(&args, server, 0)?;
+    let argv0 = flags.argv0.unwrap_or(argv0);
     let settings = json!({
-        "argv0": flags.argv0.unwrap_or(argv0),
+        "argv0": argv0,
         "cwd": directory,
         "env": flags.env,
         "directories": shared.directories(),
@@ -103,55 +111,65 @@ fn run(
     program.add_command_files(&settings, &shared_files(&shared))?;
     if tasks.is_empty() {
         output::err("Note: there are no values, so nothing was run");
-        return results::write_nothing(output.as_deref());
+        return printer::write_nothing(output.as_deref());
     }
     let client = server.checked_client()?;
-    let (job, bookmark) = submit(&client, server, &args, &mut program, &tasks)?;
-    let policy = Policy {
-        ok_exit: flags.ok_exit,
-        max_failures: program.request.max_failures,
-        is_single_run: rows.iter().all(Vec::is_empty),
+    let limits = client.limits()?;
+    program.check(&limits, true)?;
+    groups::confirm(&client, &args.options.access())?;
+    program.add_python_needs(&args, &client)?;
+    interrupt::end_with(jobs::BEFORE_SUBMISSION.into())?;
+    let own_request = program.command_request();
+    let library = discovery::add_library_files(server, &client, &mut program, || {
+        let dataset = upload::dataset(&client, &limits, (&tasks, &[0]), false)?;
+        let item = trial::first_item(&client, &dataset.to_string());
+        input::discard(&client, dataset);
+        item
+    })?;
+    let library = library.map(|it| it.hashes());
+    let place = std::env::current_dir()
+        .map(|it| it.display().to_string())
+        .ok();
+    let map = Map {
+        client: &client,
+        key: fingerprint(&(
+            client.host().as_str(),
+            place,
+            &args.program,
+            argv0,
+            flags.env,
+        )),
+        program: fingerprint(&(own_request, library, flags.collect, &flags.ok_exit)),
+        tasks: &tasks,
+        shared: &shared,
+        policy: Policy {
+            ok_exit: flags.ok_exit,
+            max_failures: program.request.max_failures,
+            is_single_run: rows.iter().all(Vec::is_empty),
+        },
+        output: output.as_deref(),
     };
-    let plan = (tasks.as_slice(), &shared);
-    results::fetch(&client, &job, &bookmark, plan, output.as_deref(), &policy)
+    map.run(|positions| {
+        // A job for a part of the items gives each the random numbers that it would have got in a job for all.
+        let names_streams =
+            positions.len() < tasks.len() && program.request.random != Some(RandomMode::System);
+        let dataset = upload::dataset(&client, &limits, (&tasks, positions), names_streams)?;
+        program.request.items = Some(dataset.to_string());
+        program.request.seed_by_item = names_streams.then_some(true);
+        if args.try_first {
+            trial::run_first(server, &mut program, &client)?;
+        }
+        let job = program.submit_acknowledged(&client)?;
+        program.remove_temporary_files();
+        Ok(job)
+    })
+}
+
+fn fingerprint(value: &impl serde::Serialize) -> String {
+    Digest32::of(&serde_json::to_vec(value).expect("texts and requests are JSON")).to_string()
 }
 
 fn shared_files(shared: &Layout) -> BTreeMap<&str, &Path> {
     let files = shared.existing_files();
     BTreeMap::from_iter(files.map(|(path, file)| (path, file.local.as_path())))
-}
-
-/// Submits the job, unless the same command has done so before it was interrupted.
-fn submit(
-    client: &Client,
-    server: &ServerArgs,
-    args: &ProgramArgs,
-    program: &mut Program,
-    tasks: &[Task],
-) -> Result<(String, Bookmark), Failure> {
-    let limits = client.limits()?;
-    program.check(&limits, true)?;
-    groups::confirm(client, &args.options.access())?;
-    program.add_python_needs(args, client)?;
-    interrupt::end_with("No job was submitted yet. The same command resumes the upload".into())?;
-    let (dataset, fingerprint) = upload::dataset(client, &limits, tasks)?;
-    let first_item = || trial::first_item(client, &dataset.to_string());
-    discovery::add_library_files(server, client, program, first_item)
-        .inspect_err(|_| input::discard(client, dataset))?;
-    let bookmark = Bookmark::new(client, &program.request, &fingerprint);
-    let job = match bookmark.resume(client)? {
-        Some(job) => {
-            input::discard(client, dataset);
-            job
-        }
-        None => {
-            program.request.items = Some(dataset.to_string());
-            if args.try_first {
-                trial::run_first(server, program, client)?;
-            }
-            program.submit(client)?
-        }
-    };
-    program.remove_temporary_files();
-    Ok((job, bookmark))
 }

@@ -286,13 +286,27 @@ impl Program {
 
     /// Submits the job, uploading the files that the server reports missing. Returns the job id.
     pub(crate) fn submit(&self, client: &Client) -> Result<String, Failure> {
+        self.submit_with(client, Client::run)
+    }
+
+    /// As [`Self::submit`], for a job whose results the server deletes once they are acknowledged.
+    pub(crate) fn submit_acknowledged(&self, client: &Client) -> Result<String, Failure> {
+        self.submit_with(client, Client::run_acknowledged)
+    }
+
+    fn submit_with(
+        &self,
+        client: &Client,
+        run: fn(&Client, &RunRequest, &str) -> Result<Submission, sdk::CallError>,
+    ) -> Result<String, Failure> {
         self.keys.check_request(&self.request)?;
         let progress = Progress::of("files");
         let mut uploader = Uploader::new(client, &progress);
         let mut outage = Outage::default();
         let key = random_key()?;
         for _ in 0..MAX_ATTEMPTS {
-            let submission = outage.retry(client, &progress, || client.run(&self.request, &key))?;
+            let submission =
+                outage.retry(client, &progress, || run(client, &self.request, &key))?;
             let missing = match submission {
                 Submission::Accepted(JobCreated { job_id, note, .. }) => {
                     output::err(&format!("Job {job_id}"));

@@ -53,7 +53,7 @@ pub(crate) async fn retry(
     let stored = app.store.job(job).await?.ok_or(ApiError::UnknownJob)?;
     if app.store.receipt(job).await?.is_some() {
         return Err(ApiError::Gone(
-            "This job holds function calls from a client program; run that program again instead."
+            "This job's results are for the program or command that submitted it; run that program again instead."
                 .into(),
         ));
     }

@@ -257,12 +257,17 @@ fn file_name(stored: &StoredJob, extension: &str) -> String {
 }
 
 /// Returns an error if the request asks for results that the server has already deleted. The results of function calls
-/// are deleted once their client has acknowledged them, or when they expire.
+/// and command lines are deleted once their client has acknowledged them, or when they expire.
 async fn check_not_deleted(app: &App, stored: &StoredJob, params: Params) -> Result<(), ApiError> {
     let received = match app.store.receipt(stored.job).await? {
         None | Some(Receipt::Through(0)) => return Ok(()),
         Some(Receipt::Through(seq)) if params.order == Order::Done && params.from >= seq => {
             return Ok(());
+        }
+        Some(_) if !stored.spec.is_calls() => {
+            return Err(ApiError::Gone(
+                "The server has deleted results of this job, because the command that submitted it has received them or did not come for them in time (FILE_RETENTION_HOURS); run that command again.".into(),
+            ));
         }
         Some(Receipt::Through(seq)) => seq,
         Some(Receipt::Expired) => {

@@ -1,7 +1,9 @@
 //! Submission of programs, with the files and dataset that they reference.
 
+use std::collections::HashMap;
+
 use axum::Json;
-use axum::extract::State;
+use axum::extract::{Query, State};
 use axum::http::StatusCode;
 use http_api::validation::{Found, ProgramRequest, Source};
 use http_api::{ControlState, JobCreated};
@@ -12,6 +14,7 @@ use shared::limits::MAX_PROGRAM_BYTES;
 use store::blobs::{ReadableFile, ReadableFiles, Reader};
 use store::random;
 
+use super::results::flag;
 use super::submit::accept;
 use super::{checking, data_limits, long_integers, missing_inputs, reuse, stored_file};
 use crate::api::extract::ApiClient;
@@ -23,14 +26,24 @@ use crate::http::problem::ApiError;
 /// `POST /api/jobs/run`
 pub(crate) async fn submit_program(
     State(app): State<App>,
+    Query(query): Query<HashMap<String, String>>,
     Submission {
         body,
         bytes,
-        origin,
+        mut origin,
     }: Submission,
 ) -> Result<(StatusCode, Json<JobCreated>), ApiError> {
     long_integers::check_submission(&bytes)?;
     let request = ProgramRequest::read(&body, &app.jobs.limits())?;
+    origin.acknowledges = flag(&query, "acknowledge")?;
+    // Results are acknowledged by their order of arrival, which only collected results that devices have sent have.
+    if origin.acknowledges
+        && (request.items.is_none() || request.reuse.is_some() || !body["reducer"].is_null())
+    {
+        return Err(ApiError::BadRequest(
+            "acknowledge=1 needs items, and takes neither reducer nor reuse.".into(),
+        ));
+    }
     submit(&app, origin, &body, request).await
 }
 

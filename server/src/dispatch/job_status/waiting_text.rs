@@ -12,7 +12,7 @@ use super::Blocker;
 const STUCK: &str = "the server's database, which rejects all writes for this job";
 
 /// Blocked reason of a job whose results exceed the storage quota.
-const FULL: &str = "storage space for more results; delete jobs, files or datasets that you do not need, or ask the operator to raise STORAGE_MAX_BYTES";
+const FULL: &str = "storage space for more results; delete jobs, files or datasets that you do not need, or ask the operator to raise STORAGE_MAX_BYTES or to free disk space; `cluster doctor` says which is short";
 
 /// Blocked reasons of a job that no connected device will run, each with its remedy.
 const REFUSED: &str = "a worker that does not refuse the job; connect another device, or cancel the job and check whether it runs out of memory";

@@ -3,13 +3,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
-use std::io::{self, Write};
+use std::io;
 use std::path::{Path, PathBuf};
 
 use serde::Deserialize;
-use tempfile::TempPath;
 
+use super::journal::{Files, StoredPath};
 use super::layout::{Layout, LocalFile, Version};
+use super::staging::Temporary;
 use super::task::Task;
 use crate::job::delivery::{Content, Downloads, WriteError, stamp};
 use crate::job::device_path;
@@ -32,6 +33,8 @@ pub(super) struct Report {
 /// A file to replace or create.
 struct Change<'c> {
     path: PathBuf,
+    /// The path before its links were followed.
+    typed: PathBuf,
     content: &'c Content,
     is_named_by_device: bool,
 }
@@ -41,6 +44,35 @@ pub(super) struct Changes<'s> {
     shared: &'s Layout,
     /// The absolute paths that earlier items have written, and their directories.
     written: BTreeSet<PathBuf>,
+    /// A part of the names of temporary files.
+    tag: String,
+}
+
+/// An item's changes, which are ready and have not taken effect.
+#[derive(Default)]
+pub(super) struct Staged {
+    /// Each new content, with its destination.
+    written: Vec<(Temporary, PathBuf)>,
+    removed: Vec<PathBuf>,
+    versions: Files,
+}
+
+impl Staged {
+    /// Returns the versions that the files will have.
+    pub(super) fn versions(&self) -> Files {
+        self.versions.clone()
+    }
+
+    /// The error is the reason why the item fails.
+    pub(super) fn commit(self) -> Result<(), String> {
+        for (temporary, path) in self.written {
+            (temporary.rename(&path)).map_err(|error| unwritable(&path, &error))?;
+        }
+        for path in self.removed {
+            fs::remove_file(&path).map_err(|error| unwritable(&path, &error))?;
+        }
+        Ok(())
+    }
 }
 
 /// Makes the item fail.
@@ -58,21 +90,29 @@ fn shown(path: &Path) -> String {
 }
 
 impl<'s> Changes<'s> {
-    pub(super) const fn new(shared: &'s Layout) -> Self {
+    pub(super) const fn new(shared: &'s Layout, tag: String) -> Self {
         Self {
             shared,
             written: BTreeSet::new(),
+            tag,
         }
     }
 
-    /// Changes the task's files. `stdout` goes to the file after `>`. If anything is refused, nothing changes.
-    pub(super) fn apply(
-        &mut self,
+    /// Takes note of the files that an item has changed.
+    pub(super) fn note(&mut self, changes: &Files) {
+        for (path, _) in changes.iter().filter(|(_, version)| version.is_some()) {
+            (self.written).extend(normalised(path.get()).ancestors().map(Path::to_owned));
+        }
+    }
+
+    /// Prepares the changes to the task's files, unless one is refused. `stdout` goes to the file after `>`.
+    pub(super) fn stage(
+        &self,
         task: &Task,
         report: &Report,
         stdout: &Content,
         downloads: &mut Downloads<'_>,
-    ) -> Result<(), WriteError> {
+    ) -> Result<Staged, WriteError> {
         self.check_reads(task, report)?;
         let mut changes = Vec::new();
         for (path, content) in &report.written {
@@ -91,19 +131,26 @@ impl<'s> Changes<'s> {
             .filter_map(|it| task.layout.files.get(it));
         let removed = Vec::from_iter(removed.filter(|it| it.is_writable && it.version.is_some()));
         removed.iter().try_for_each(|file| check_unchanged(file))?;
-        let staged = changes.iter().map(|it| stage(it, downloads));
-        let staged: Vec<_> = staged.collect::<Result<_, _>>()?;
-        for (change, temporary) in changes.iter().zip(staged) {
-            (temporary.persist(&change.path)).map_err(|it| unwritable(&change.path, &it.error))?;
-            if change.is_named_by_device {
-                stamp::apply(&change.path);
+        let mut staged = Staged::default();
+        for (number, change) in changes.into_iter().enumerate() {
+            let name = format!(".{}.{number}.part", self.tag);
+            let temporary = stage(&change, &name, downloads)?;
+            let version = Version::of(temporary.path());
+            if normalised(&change.typed) != normalised(&change.path) {
+                staged
+                    .versions
+                    .push((StoredPath::new(&change.path), version));
             }
-            (self.written).extend(normalised(&change.path).ancestors().map(Path::to_owned));
+            staged
+                .versions
+                .push((StoredPath::new(&change.typed), version));
+            staged.written.push((temporary, change.path));
         }
         for file in removed {
-            fs::remove_file(&file.local).map_err(|error| unwritable(&file.local, &error))?;
+            staged.versions.push((StoredPath::new(&file.local), None));
+            staged.removed.push(file.local.clone());
         }
-        Ok(())
+        Ok(staged)
     }
 
     /// Returns the local paths that a path on the device stands for, by way of its nearest known directory.
@@ -128,9 +175,7 @@ impl<'s> Changes<'s> {
         let layouts = [&task.layout, self.shared];
         // The paths are normalised, so that none leaves the known directories.
         for path in report.missed.iter().map(|it| device_path::resolve("/", it)) {
-            let is_named = layouts
-                .iter()
-                .any(|it| it.files.contains_key(&path) || it.directories().contains(&*path));
+            let is_named = layouts.iter().any(|it| it.has(&path));
             let mut locals = self.nearest(task, &path).into_iter().map(|it| it.1);
             if let Some(local) =
                 locals.find(|it| !is_named && is_input(it) && !(it.is_dir() && is_hidden(it)))
@@ -149,9 +194,7 @@ impl<'s> Changes<'s> {
             }
             let is_sent = |name: &str| {
                 let inner = device_path::resolve(&path, name);
-                layouts
-                    .iter()
-                    .any(|it| it.files.contains_key(&inner) || it.directories().contains(&*inner))
+                layouts.iter().any(|it| it.has(&inner))
             };
             for (_, local) in self.nearest(task, &path) {
                 let mut entries = fs::read_dir(&local).into_iter().flatten().flatten();
@@ -196,7 +239,8 @@ impl<'s> Changes<'s> {
                 "it exists and is not known as an earlier result; remove it to have it replaced"
             } else {
                 return Ok(Some(Change {
-                    path: local,
+                    path: local.clone(),
+                    typed: local,
                     content,
                     is_named_by_device: true,
                 }));
@@ -245,18 +289,23 @@ fn named_change<'c>(file: &LocalFile, content: &'c Content) -> Result<Change<'c>
     Ok(Change {
         // A symbolic link stays one.
         path: fs::canonicalize(&file.local).unwrap_or_else(|_| file.local.clone()),
+        typed: file.local.clone(),
         content,
         is_named_by_device: false,
     })
 }
 
-fn unwritable(path: &Path, error: &io::Error) -> WriteError {
-    WriteError::Unavailable(format!("cannot write {}: {error}", shown(path)))
+fn unwritable(path: &Path, error: &io::Error) -> String {
+    format!("cannot write {}: {error}", shown(path))
 }
 
-/// Writes a file's new content beside it, with its permissions.
-fn stage(change: &Change<'_>, downloads: &mut Downloads<'_>) -> Result<TempPath, WriteError> {
-    let mut write = || -> Result<TempPath, WriteError> {
+/// Writes a file's new content beside it under `name`, with its permissions.
+fn stage(
+    change: &Change<'_>,
+    name: &str,
+    downloads: &mut Downloads<'_>,
+) -> Result<Temporary, WriteError> {
+    let mut write = || -> Result<Temporary, WriteError> {
         let old = fs::metadata(&change.path).ok();
         if old
             .as_ref()
@@ -267,18 +316,22 @@ fn stage(change: &Change<'_>, downloads: &mut Downloads<'_>) -> Result<TempPath,
         let directory = change.path.parent().filter(|it| *it != Path::new(""));
         let directory = directory.unwrap_or(Path::new("."));
         fs::create_dir_all(directory)?;
-        // Unlike the crate's own, this file has the permissions of any new one.
-        let create = |path: &Path| fs::File::create_new(path);
-        let mut file = tempfile::Builder::new().make_in(directory, create)?;
+        let path = directory.join(name);
+        // A crash may have left it.
+        let _ = fs::remove_file(&path);
+        let (mut file, temporary) = Temporary::new(|| Ok((fs::File::create_new(&path)?, path)))?;
         if let Some(old) = old {
-            file.as_file().set_permissions(old.permissions())?;
+            file.set_permissions(old.permissions())?;
         }
         change.content.write(downloads, &mut file)?;
-        file.flush()?;
-        Ok(file.into_temp_path())
+        drop(file);
+        if change.is_named_by_device {
+            stamp::apply(temporary.path());
+        }
+        Ok(temporary)
     };
     write().map_err(|error| match error {
-        WriteError::Io(error) => unwritable(&change.path, &error),
+        WriteError::Io(error) => WriteError::Unavailable(unwritable(&change.path, &error)),
         other @ (WriteError::Unavailable(_) | WriteError::Fatal(_)) => other,
     })
 }

@@ -3,7 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::time::UNIX_EPOCH;
+
+use serde::{Deserialize, Serialize};
 
 use crate::job::device_path;
 use crate::job::input::{files_in, name_in, normalised};
@@ -14,10 +16,11 @@ use crate::terminal::output;
 const STREAMS: [&str; 3] = ["/dev/std", "/dev/fd/", "/proc/self/"];
 
 /// The metadata that changes when a file is edited.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Version {
     pub(super) bytes: u64,
-    modified: Option<SystemTime>,
+    /// Nanoseconds since 1970, or before it if negative.
+    modified: Option<i128>,
 }
 
 impl Version {
@@ -26,7 +29,13 @@ impl Version {
         let metadata = fs::metadata(path).ok().filter(fs::Metadata::is_file)?;
         Some(Self {
             bytes: metadata.len(),
-            modified: metadata.modified().ok(),
+            modified: metadata
+                .modified()
+                .ok()
+                .map(|time| match time.duration_since(UNIX_EPOCH) {
+                    Ok(after) => after.as_nanos().cast_signed(),
+                    Err(before) => -before.duration().as_nanos().cast_signed(),
+                }),
         })
     }
 }
@@ -69,16 +78,25 @@ impl Layout {
         self.directories.iter().map(|it| it.0.as_str()).collect()
     }
 
+    /// Returns whether a path on the device is a named file or a directory.
+    pub(super) fn has(&self, path: &str) -> bool {
+        self.files.contains_key(path) || self.directories_at(path).next().is_some()
+    }
+
+    fn directories_at<'l>(&'l self, path: &'l str) -> impl Iterator<Item = &'l (String, PathBuf)> {
+        let later = self.directories.range((path.to_owned(), PathBuf::new())..);
+        later.take_while(move |(directory, _)| directory == path)
+    }
+
     pub(super) fn existing_files(&self) -> impl Iterator<Item = (&str, &LocalFile)> {
         let files = self.files.iter().filter(|(_, it)| it.version.is_some());
         files.map(|(path, file)| (path.as_str(), file))
     }
 
     /// Returns the files' modification times by path, in milliseconds since 1970. WASI has no earlier time.
-    pub(super) fn modification_times(&self) -> BTreeMap<&str, u128> {
+    pub(super) fn modification_times(&self) -> BTreeMap<&str, i128> {
         let times = self.files.iter().filter_map(|(path, file)| {
-            let time = file.version?.modified?.duration_since(UNIX_EPOCH);
-            Some((path.as_str(), time.unwrap_or_default().as_millis()))
+            Some((path.as_str(), file.version?.modified?.max(0) / 1_000_000))
         });
         times.collect()
     }
@@ -88,7 +106,10 @@ impl Layout {
         &'l self,
         path: &'l str,
     ) -> impl Iterator<Item = (&'l str, PathBuf)> {
-        self.directories.iter().filter_map(|(directory, local)| {
+        let parent = |inner: &&'l str| (*inner != "/").then(|| device_path::parent(inner));
+        let known =
+            std::iter::successors(Some(path), parent).flat_map(|it| self.directories_at(it));
+        known.filter_map(|(directory, local)| {
             let rest = device_path::below(path, directory)?;
             let mut local = local.clone();
             local.extend(rest.split_terminator('/'));

@@ -1,37 +1,23 @@
-//! Writes the output of command lines in their order, and counts those that have failed.
+//! Takes a job's results as they arrive: it writes each item's files, and passes its output to the printer.
 
-use std::fs;
-use std::io::{BufWriter, Write};
-use std::path::Path;
 use std::sync::Arc;
 
-use http_api::{ResultLine, is_same_note_kind};
-use sdk::{Client, JobAction};
+use http_api::{ResultLine, ResultsEnd};
+use sdk::{CallError, Client};
 use serde::Deserialize;
 
-use super::changes::{Changes, Report};
-use super::layout::Layout;
+use super::changes::{Changes, Report, Staged};
+use super::journal::{EndedItem, ItemFailure, Journal, LineId, Record};
+use super::printer::Printer;
+use super::receipts::Receipts;
+use super::staging;
 use super::task::Task;
 use crate::connection::outage::{Outage, POLL_FOREVER};
-use crate::connection::settings;
-use crate::job::delivery::{self, Content, Downloads, PartialFile, WriteError};
-use crate::job::resume::Bookmark;
-use crate::job::{job_status, run_notes, verification};
-use crate::terminal::failure::{Failure, Reason};
+use crate::job::delivery::{self, Content, Downloads, WriteError};
+use crate::job::job_status;
+use crate::terminal::failure::Failure;
+use crate::terminal::output;
 use crate::terminal::progress::Progress;
-use crate::terminal::{interrupt, output};
-
-/// A mistake in the command usually concerns every item.
-const MAX_EXPLAINED: u64 = 20;
-const MAX_NOTES: usize = 5;
-
-#[derive(Debug)]
-pub(super) struct Policy {
-    /// Empty for the default, which is 0.
-    pub(super) ok_exit: Vec<u8>,
-    pub(super) max_failures: Option<u64>,
-    pub(super) is_single_run: bool,
-}
 
 /// The outcome of one run of a program.
 #[derive(Deserialize)]
@@ -43,250 +29,159 @@ struct Outcome {
     files: Report,
 }
 
-/// Fails if the joined output cannot go to `path`, or would replace an input.
-pub(super) fn check_output(path: &Path, tasks: &[Task]) -> Result<(), Failure> {
-    let real = fs::canonicalize(path).ok();
-    let mut inputs = tasks.iter().flat_map(|it| it.layout.existing_files());
-    let is_output = |local: &Path| fs::canonicalize(local).ok() == real;
-    let problem = if path.is_dir() || path.to_string_lossy().ends_with(std::path::is_separator) {
-        "it must be a file, which gets the standard output of all items. For a file each, add '>' {.}.out to the command"
-    } else if path
-        .parent()
-        .is_some_and(|it| it != Path::new("") && !it.is_dir())
-    {
-        "there is no such directory"
-    } else if real.is_some() && !path.is_file() {
-        "it is a pipe or device; redirect standard output instead"
-    } else if real.is_some() && inputs.any(|(_, file)| is_output(&file.local)) {
-        "it is also an input, which would be lost; give it another name"
-    } else {
-        return Ok(());
-    };
-    let text = format!("--output {}: {problem}", path.display());
-    Err(Failure::usage(output::one_line(&text)))
+/// A job, and the part of it that has yet to be read.
+pub(super) struct Job {
+    pub(super) id: String,
+    /// For each item, the position of the task that waits for its result, if one does.
+    pub(super) awaited: Vec<Option<usize>>,
+    /// The position of the last result that has been taken.
+    pub(super) seq: u64,
 }
 
-/// Leaves the output of a command without any items.
-pub(super) fn write_nothing(path: Option<&Path>) -> Result<(), Failure> {
-    path.map_or(Ok(()), |it| {
-        fs::write(it, "").map_err(|error| delivery::unwritable(it, &error))
-    })
+/// The reason why a job's results were not read to their end.
+pub(super) enum Stop {
+    /// The server has deleted the job or its results.
+    Gone(Failure),
+    TooManyFailures,
+    Failed(Failure),
 }
 
-/// Waits for the job, and writes its standard output to `path`, or else to ours.
-pub(super) fn fetch(
-    client: &Client,
-    job: &str,
-    bookmark: &Bookmark,
-    (tasks, shared): (&[Task], &Layout),
-    path: Option<&Path>,
-    policy: &Policy,
-) -> Result<(), Failure> {
-    let server = settings::same_server(client.host());
-    let saved = bookmark.save(job);
-    interrupt::end_with(format!(
-        "The job goes on; `cluster cancel {job}{server}` ends it. The same command resumes it if no file has changed"
-    ))?;
-    let mut reader = Reader {
-        downloads: Downloads::new(client),
-        changes: Changes::new(shared),
-        policy,
-        failed: 0,
-        first_failure: None,
-        notes: Vec::new(),
-    };
-    let read = match path {
-        Some(path) => reader.read_into(client, job, tasks, path),
-        None => reader.read(
-            client,
-            job,
-            tasks,
-            &mut BufWriter::new(output::results()),
-            &delivery::stdout_error,
-        ),
-    };
-    if matches!(
-        read,
-        Err(Failure::PipeClosed | Failure::WithReason(Reason::JobFailed, _))
-    ) {
-        // No one is left to write the files of the other items.
-        let _ = client.control_job(job, JobAction::Cancel);
+impl From<Failure> for Stop {
+    fn from(failure: Failure) -> Self {
+        Self::Failed(failure)
     }
-    if let Some(saved) = saved.filter(|_| !matches!(read, Err(Failure::Message(_)))) {
-        saved.remove();
-    }
-    read?;
-    run_notes::print(&reader.notes);
-    if let Ok(state) = client.job_without_result(job) {
-        verification::report(&state);
-        run_notes::print(&state.notes);
-    }
-    reader.verdict(tasks.len())
 }
 
-struct Reader<'r> {
-    downloads: Downloads<'r>,
-    changes: Changes<'r>,
-    policy: &'r Policy,
-    failed: u64,
-    first_failure: Option<String>,
-    /// The first note of each kind.
-    notes: Vec<String>,
+impl From<CallError> for Stop {
+    fn from(error: CallError) -> Self {
+        match &error {
+            CallError::Rejected { status, .. } if *status == 404 || *status == 410 => {
+                Self::Gone(error.into())
+            }
+            CallError::Rejected { .. }
+            | CallError::Unreachable(_)
+            | CallError::InvalidResponse { .. } => Self::Failed(error.into()),
+        }
+    }
+}
+
+pub(super) struct Reader<'r> {
+    pub(super) client: &'r Client,
+    pub(super) tasks: &'r [Task],
+    pub(super) ids: &'r [LineId],
+    pub(super) journal: Journal,
+    pub(super) changes: Changes<'r>,
+    pub(super) printer: Printer<'r>,
 }
 
 impl Reader<'_> {
-    fn read_into(
-        &mut self,
-        client: &Client,
-        job: &str,
-        tasks: &[Task],
-        path: &Path,
-    ) -> Result<(), Failure> {
-        let unwritable = |error| delivery::unwritable(path, &error);
-        let mut part = PartialFile::open(path, job).map_err(unwritable)?;
-        part.keep(|_| false).map_err(unwritable)?;
-        self.read(client, job, tasks, &mut part, &unwritable)
-            .inspect_err(|_| {
-                output::err(&format!(
-                    "Note: the output so far is in {}",
-                    part.path().display()
-                ));
-            })?;
-        part.finish().map_err(unwritable)?;
-        output::err(&format!("Wrote {}", path.display()));
-        Ok(())
-    }
-
-    fn read(
-        &mut self,
-        client: &Client,
-        job: &str,
-        tasks: &[Task],
-        stdout: &mut dyn Write,
-        unwritable: &dyn Fn(std::io::Error) -> Failure,
-    ) -> Result<(), Failure> {
+    /// Takes the results of a job until it has ended.
+    pub(super) fn read(&mut self, job: &Job) -> Result<ResultsEnd, Stop> {
+        let client = self.client;
         let progress = Arc::new(Progress::of("items"));
-        let live = job_status::show_progress(client, job, &progress);
-        let mut outage = Outage::default();
-        let end = client.follow_results(job, 0, POLL_FOREVER, |line| {
+        let live = job_status::show_progress(client, &job.id, &progress);
+        let receipts = Receipts::start(client, &job.id, job.seq);
+        let (mut outage, mut downloads) = (Outage::default(), Downloads::new(client));
+        let end = client.follow_arrivals(&job.id, job.seq, POLL_FOREVER, |line| {
             let Some(line) = outage.observe(client, &progress, line) else {
                 return Ok(());
             };
             let index = line.result.index.and_then(|it| usize::try_from(it).ok());
-            let task = index.and_then(|it| tasks.get(it));
-            let task = task
+            let awaited = index.and_then(|it| job.awaited.get(it));
+            let awaited = awaited
                 .ok_or_else(|| Failure::message("The server sent the result of an unknown item"))?;
-            let mut taken = Ok(());
+            let seq = line.result.seq.unwrap_or_default();
+            if let Some(position) = *awaited {
+                let item = self.take(position, seq, &line.result, &mut downloads)?;
+                self.printer.add(position, item);
+            }
+            receipts.add(seq, line.text);
+            let mut printed = Ok(());
             progress.suspend(|| {
-                taken = self.take(task, &line.result, stdout);
-                if taken.is_ok() && (!line.has_next || output::is_interactive()) {
-                    taken = stdout.flush().map_err(WriteError::Io);
+                printed = self.printer.print_due(&self.journal);
+                if printed.is_ok() && (!line.has_next || output::is_interactive()) {
+                    printed = self.printer.flush();
                 }
             });
-            match taken {
-                Ok(()) => {}
-                Err(WriteError::Unavailable(reason)) => {
-                    progress.suspend(|| self.fail(task, &reason, true))
-                }
-                Err(WriteError::Io(error)) => return Err(unwritable(error)),
-                Err(WriteError::Fatal(failure)) => return Err(failure),
+            printed?;
+            match self.printer.has_too_many_failures() {
+                true => Err(Stop::TooManyFailures),
+                false => Ok(()),
             }
-            self.check_failures()
         });
         progress.clear();
-        stdout.flush().map_err(unwritable)?;
-        if end?.status != "done" {
-            return job_status::check_status(&client.job(job)?);
+        receipts.finish();
+        if end.as_ref().is_ok_and(|it| it.status == "done") {
+            live.finish();
         }
-        live.finish();
-        Ok(())
+        end
     }
 
+    /// Records a result in the journal, and changes the task's files.
     fn take(
         &mut self,
-        task: &Task,
+        position: usize,
+        seq: u64,
         result: &ResultLine,
-        stdout: &mut dyn Write,
-    ) -> Result<(), WriteError> {
+        downloads: &mut Downloads<'_>,
+    ) -> Result<EndedItem, Failure> {
+        let line = self.ids[position];
+        let mut item = EndedItem {
+            notes: result.notes.clone(),
+            ..EndedItem::default()
+        };
+        let staged = match self.stage(position, result, &mut item, downloads) {
+            Ok(staged) => staged,
+            Err(WriteError::Unavailable(reason)) => {
+                item.failure = Some(ItemFailure::Other(reason));
+                Staged::default()
+            }
+            Err(WriteError::Io(error)) => {
+                return Err(delivery::unwritable(self.journal.directory(), &error));
+            }
+            Err(WriteError::Fatal(failure)) => return Err(failure),
+        };
+        item.changes = staged.versions();
+        let mut record = |item: &EndedItem| {
+            let item = item.clone();
+            self.journal.append(&Record::Ended { line, seq, item })
+        };
+        staging::uninterrupted(|| {
+            record(&item)?;
+            if let Err(reason) = staged.commit() {
+                item.failure = Some(ItemFailure::Other(reason));
+                record(&item)?;
+            }
+            Ok::<_, Failure>(())
+        })?;
+        self.changes.note(&item.changes);
+        Ok(item)
+    }
+
+    /// Fills in the output and the exit code of `item`, which stay if its files are then refused.
+    fn stage(
+        &self,
+        position: usize,
+        result: &ResultLine,
+        item: &mut EndedItem,
+        downloads: &mut Downloads<'_>,
+    ) -> Result<Staged, WriteError> {
         if let Some(error) = &result.error {
             return Err(WriteError::Unavailable(job_status::reason(error)));
         }
-        for note in &result.notes {
-            if self.notes.len() < MAX_NOTES
-                && !self.notes.iter().any(|it| is_same_note_kind(it, note))
-            {
-                self.notes.push(note.clone());
-            }
-        }
-        let outcome: Outcome = self
-            .downloads
-            .parse(result.value.as_deref().map_or("null", |it| it.get()))?;
+        let (task, line) = (&self.tasks[position], self.ids[position]);
+        let value = result.value.as_deref().map_or("null", |it| it.get());
+        let outcome: Outcome = downloads.parse(value)?;
         if task.stdout.is_none() {
-            outcome.stdout.write(&mut self.downloads, stdout)?;
+            item.stdout =
+                (self.journal).store(format!("{line:x}.out"), &outcome.stdout, downloads)?;
         }
-        if !outcome.stderr.is_empty() {
-            stdout.flush()?;
-            // A closed standard error must not end the job.
-            match outcome
-                .stderr
-                .write(&mut self.downloads, &mut output::ProgramErrors)
-            {
-                Ok(()) | Err(WriteError::Io(_)) => {}
-                Err(other) => return Err(other),
-            }
-        }
-        (self.changes).apply(task, &outcome.files, &outcome.stdout, &mut self.downloads)?;
-        let is_ok = match &self.policy.ok_exit[..] {
+        item.stderr = (self.journal).store(format!("{line:x}.err"), &outcome.stderr, downloads)?;
+        let is_ok = match &self.printer.policy.ok_exit[..] {
             [] => outcome.exit == 0,
             codes => codes.iter().any(|it| i64::from(*it) == outcome.exit),
         };
-        if !is_ok {
-            // The program has said why.
-            self.fail(task, &format!("exit code {}", outcome.exit), false);
-        }
-        Ok(())
-    }
-
-    fn fail(&mut self, task: &Task, reason: &str, is_news: bool) {
-        self.failed += 1;
-        let text = output::one_line(&match self.policy.is_single_run {
-            true => reason.to_owned(),
-            false => format!("{:.200}: {reason}", task.name),
-        });
-        // The first is named at the end.
-        if is_news && (2..=MAX_EXPLAINED).contains(&self.failed) {
-            output::err(&format!("Failed: {text}"));
-        }
-        self.first_failure.get_or_insert(text);
-    }
-
-    fn check_failures(&self) -> Result<(), Failure> {
-        match (&self.first_failure, self.policy.max_failures) {
-            (Some(first), Some(limit)) if self.failed >= limit => Err(Failure::WithReason(
-                Reason::JobFailed,
-                format!(
-                    "Job failed: {} failed; the first is {first}",
-                    output::counted(limit, "item")
-                ),
-            )),
-            _ => Ok(()),
-        }
-    }
-
-    fn verdict(&self, count: usize) -> Result<(), Failure> {
-        match &self.first_failure {
-            None => Ok(()),
-            Some(first) if self.policy.is_single_run => Err(Failure::WithReason(
-                Reason::JobFailed,
-                format!("The script failed: {first}"),
-            )),
-            Some(first) => Err(Failure::WithReason(
-                Reason::ItemsFailed,
-                format!(
-                    "{} of {count} items failed; the first is {first}",
-                    self.failed
-                ),
-            )),
-        }
+        item.failure = (!is_ok).then_some(ItemFailure::Exit(outcome.exit));
+        (self.changes).stage(task, &outcome.files, &outcome.stdout, downloads)
     }
 }

@@ -31,6 +31,13 @@ pub(super) struct Task {
     pub(super) collected: Vec<Glob>,
 }
 
+impl Task {
+    /// Returns the local files that the command line names, whether or not they exist.
+    pub(super) fn files(&self) -> impl Iterator<Item = &LocalFile> {
+        self.layout.files.values().chain(&self.stdout)
+    }
+}
+
 /// A pattern of `--collect`, below the last directory that has no wildcard.
 #[derive(Debug)]
 pub(super) struct Glob {

@@ -23,14 +23,16 @@ const MAX_INLINE_BYTES: u64 = 64 << 10;
 /// A file that several items use is stored once if its copies would add up to more than this.
 const MAX_REPEATED_BYTES: u64 = 64 << 10;
 
-/// Returns the dataset, and an identifier that is the same for the same command lines and files.
+/// Returns a dataset of the tasks at `positions`. If `names_streams` is set, each item names the position whose random
+/// numbers it gets.
 pub(super) fn dataset(
     client: &Client,
     limits: &UploadLimits,
-    tasks: &[Task],
-) -> Result<(DatasetId, String), Failure> {
+    (tasks, positions): (&[Task], &[usize]),
+    names_streams: bool,
+) -> Result<DatasetId, Failure> {
     let progress = Progress::of("files");
-    let stored = separate_files(tasks);
+    let stored = separate_files(positions.iter().map(|at| &tasks[*at]));
     let mut references = BTreeMap::new();
     for (path, hash) in stored
         .iter()
@@ -41,7 +43,8 @@ pub(super) fn dataset(
     }
     let keys = KeySearch::new(Some(client.key()));
     let mut pieces = Pieces::new(Uploader::new(client, &progress));
-    for task in tasks {
+    for position in positions {
+        let task = &tasks[*position];
         let mut files = Map::new();
         for (path, file) in task.layout.existing_files() {
             let content = match references.get(&file.local) {
@@ -60,7 +63,11 @@ pub(super) fn dataset(
         if let Some(path) = &task.stdin {
             item["stdin"] = path.as_str().into();
         }
-        pieces.push(format!("{item}\n").as_bytes())?;
+        let mut line = format!("{item}\n");
+        if names_streams {
+            line.insert_str(1, &format!(r#""$stream":"{position}","#));
+        }
+        pieces.push(line.as_bytes())?;
     }
     let pieces = pieces.finish()?;
     let options = ReadOptions {
@@ -70,11 +77,11 @@ pub(super) fn dataset(
     let dataset =
         Uploader::new(client, &progress).retry(|| client.create_dataset(&pieces, &options));
     progress.clear();
-    Ok((dataset?.dataset, format!("{pieces:?}")))
+    Ok(dataset?.dataset)
 }
 
 /// Returns the files that are stored by themselves.
-fn separate_files(tasks: &[Task]) -> Vec<PathBuf> {
+fn separate_files<'t>(tasks: impl Iterator<Item = &'t Task>) -> Vec<PathBuf> {
     // The bytes of all copies of each file, or `None` once it does not fit into an item.
     let mut totals: BTreeMap<&Path, Option<u64>> = BTreeMap::new();
     for task in tasks {

@@ -19,6 +19,7 @@ use super::{Program, ProgramArgs};
 use crate::connection::upload::unreadable;
 use crate::terminal::failure::Failure;
 use caller::CallerHas;
+pub(super) use caller::FILE as CALLER_FILE;
 
 impl Program {
     /// Adds the files and packages of a Python program to the request.

@@ -3,10 +3,13 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
+use http_api::RunRequest;
 use serde_json::{Value, json};
+use shared::ids::Digest32;
 use shared::language::Language;
 
 use super::Program;
+use super::python::CALLER_FILE;
 use crate::job::device_path;
 use crate::job::project::GENERATED;
 use crate::terminal::failure::Failure;
@@ -53,6 +56,17 @@ impl Program {
         }
         self.add_generated("paths.json", &json!(paths))?;
         self.add_generated("command.json", settings)
+    }
+
+    /// Returns the request without the job files that describe this machine's files, which the command lines may change.
+    pub(crate) fn command_request(&self) -> RunRequest {
+        let mut request = self.request.clone();
+        request.files.retain(|name, _| match name.split_once('/') {
+            Some((GENERATED, "paths.json" | "command.json")) => false,
+            Some((GENERATED, rest)) => rest.parse::<Digest32>().is_err(),
+            Some(_) | None => name != CALLER_FILE,
+        });
+        request
     }
 
     fn add_generated(&mut self, name: &str, value: &Value) -> Result<(), Failure> {

@@ -12,7 +12,7 @@ use serde::Serialize;
 use crate::job::variables;
 
 /// The list's name among the job's files.
-pub(super) const FILE: &str = ".cluster-caller.json";
+pub(crate) const FILE: &str = ".cluster-caller.json";
 /// Longer strings are data.
 const MAX_PATH_BYTES: usize = 300;
 /// A program with more strings holds a table, whose later strings are not looked up.
