@@ -9,4 +9,4 @@ pub mod xlsx;
 
 pub use cells::{Cell, Columns, Fields};
 pub use result_file::{TableError, TableFormat, in_named_format, is_ndjson};
-pub use stored_json::{JsonKind, RowReader, StoredJson};
+pub use stored_json::{InlineFiles, JsonKind, RowReader, StoredJson};

@@ -95,6 +95,38 @@ fn large() -> Vec<u8> {
     (0..1_000_000_u32).map(|n| (n % 251) as u8).collect()
 }
 
+/// Returns a result with files within its JSON, and one that is stored by itself.
+fn many_files() -> Vec<u8> {
+    let files =
+        json!({"a": "text", "b": {"$bytes": BASE64.encode(large())}, "c": stored(b"apart")});
+    json!({"$files": files}).to_string().into()
+}
+
+#[tokio::test]
+async fn zip_export_has_the_files_within_a_stored_result() {
+    let server = TestServer::start().await;
+    let value = |_| stored_json(&many_files());
+    let results = finished(&server, "1\n", &[&many_files(), b"apart"], value).await;
+    let bytes = server
+        .client
+        .download(&format!("{results}?format=zip"))
+        .await;
+    let mut archive = zip::ZipArchive::new(Cursor::new(bytes)).unwrap();
+    for (name, expected) in [
+        ("0/a", b"text".into()),
+        ("0/b", large()),
+        ("0/c", b"apart".into()),
+    ] {
+        let mut content = Vec::new();
+        archive
+            .by_name(name)
+            .unwrap()
+            .read_to_end(&mut content)
+            .unwrap();
+        assert!(content == expected, "{name}");
+    }
+}
+
 #[tokio::test]
 async fn zip_export_gives_each_output_a_safe_unique_name() {
     let server = TestServer::start().await;

@@ -1,5 +1,7 @@
 //! A large JSON result in a file, read in parts so that memory does not grow with it. Results come from untrusted devices.
 
+mod inline_files;
+
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read, Seek, SeekFrom, Take, Write};
 use std::ops::Range;
@@ -7,6 +9,8 @@ use std::ops::Range;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::value::RawValue;
+
+pub use inline_files::InlineFiles;
 
 const CHUNK_BYTES: u64 = 256 << 10;
 /// The bytes at each end of a file that show the kind of its value.

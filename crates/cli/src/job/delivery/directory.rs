@@ -183,7 +183,8 @@ impl Directory {
             }
         };
         let Some(stand_in) = large_file::stand_in(json) else {
-            return self.place(index, name, &Json::Small(json.load()?.into()), downloads);
+            let value = Json::Small(downloads.load_files(json)?.into());
+            return self.place(index, name, &value, downloads);
         };
         let mut placed = self
             .layout

@@ -6,7 +6,7 @@ use std::io::{self, BufReader, BufWriter, Seek, Write};
 
 use base64::engine::general_purpose::STANDARD as BASE64;
 use base64::write::EncoderWriter;
-use datasets::export::StoredJson;
+use datasets::export::{InlineFiles, StoredJson};
 use sdk::{Client, DownloadError, FileDigest};
 use shared::ids::Digest32;
 use shared::outputs::{self, MAX_RESULT_BYTES, Piece};
@@ -55,6 +55,8 @@ pub(crate) struct Downloads<'c> {
     budget: u64,
     /// A file that was made from the current result, and that needs no download.
     local: Option<(Digest32, File)>,
+    /// The files within the current result's JSON, if only its outline is in memory.
+    inline: Option<InlineFiles>,
 }
 
 impl<'c> Downloads<'c> {
@@ -65,12 +67,13 @@ impl<'c> Downloads<'c> {
             progress: Progress::new(),
             budget: MAX_RESULT_BYTES,
             local: None,
+            inline: None,
         }
     }
 
     /// Resets the download budget for the next result, and returns its JSON, downloading it if it is stored as a file.
     pub(super) fn open<'v>(&mut self, value: &'v str) -> Result<Json<'v>, WriteError> {
-        (self.budget, self.local) = (MAX_RESULT_BYTES, None);
+        (self.budget, self.local, self.inline) = (MAX_RESULT_BYTES, None, None);
         let Some(hash) = outputs::json_file(value) else {
             return Ok(Json::Small(value.into()));
         };
@@ -93,6 +96,32 @@ impl<'c> Downloads<'c> {
         }
     }
 
+    /// As [`Self::start`], but the contents of the files in the field `container` of a large value stay on disk.
+    pub(super) fn start_outline<'v>(
+        &mut self,
+        value: &'v str,
+        container: &str,
+    ) -> Result<Cow<'v, str>, WriteError> {
+        let json = match self.open(value)? {
+            Json::Small(text) => return Ok(text),
+            Json::Large(json) => json,
+        };
+        let Some(outline) = json.outline(container)? else {
+            return Ok(json.load()?.into());
+        };
+        self.inline = Some(outline.files);
+        Ok(outline.json.into())
+    }
+
+    /// Loads the current result. If it consists of files, their contents stay on disk.
+    pub(super) fn load_files(&mut self, json: &StoredJson) -> io::Result<String> {
+        let Some(outline) = json.outline("$files")?.filter(|it| it.has_only_files) else {
+            return json.load();
+        };
+        self.inline = Some(outline.files);
+        Ok(outline.json)
+    }
+
     /// Returns a piece that stands for `file`, until the next result is opened.
     pub(super) fn adopt(&mut self, mut file: File) -> io::Result<Piece> {
         file.rewind()?;
@@ -107,6 +136,19 @@ impl<'c> Downloads<'c> {
             file.set_len(0)?;
             local.rewind()?;
             io::copy(local, file)?;
+            return Ok(file.rewind()?);
+        }
+        if let Some(inline) = &self.inline
+            && let Some(bytes) = inline.read(hash)?
+        {
+            let too_large =
+                || WriteError::Unavailable(format!("its files exceed {MAX_RESULT_BYTES} bytes"));
+            self.budget = self
+                .budget
+                .checked_sub(bytes.len() as u64)
+                .ok_or_else(too_large)?;
+            file.set_len(0)?;
+            file.write_all(&bytes)?;
             return Ok(file.rewind()?);
         }
         let download = || self.client.download(hash, file, self.budget);

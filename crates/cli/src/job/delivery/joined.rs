@@ -61,9 +61,9 @@ impl Content {
 }
 
 impl Downloads<'_> {
-    /// Reads the next result as the output of a command.
+    /// Reads the next result as the outcome of a command line.
     pub(crate) fn parse<T: DeserializeOwned>(&mut self, value: &str) -> Result<T, WriteError> {
-        serde_json::from_str(&self.start(value)?).map_err(|_| not_output())
+        serde_json::from_str(&self.start_outline(value, "written")?).map_err(|_| not_output())
     }
 }
 

@@ -9,7 +9,7 @@ use axum::body::Bytes;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use datasets::export::csv::CsvOptions;
-use datasets::export::in_named_format;
+use datasets::export::{InlineFiles, in_named_format};
 use shared::ids::Digest32;
 use shared::limits::MAX_ARCHIVE_ITEMS;
 use shared::outputs::{Layout, MAX_RESULT_BYTES, NameTemplate, Piece, Placement};
@@ -77,6 +77,8 @@ pub(super) struct Archive {
     steps: VecDeque<Step>,
     /// The stored files that `steps` name.
     files: ReadableFiles,
+    /// Those among them that are within the JSON of their result.
+    inline: Option<InlineFiles>,
     index_bytes: usize,
     /// `None` once the archive is complete.
     zip: Option<ZipWriter<StreamWriter<Sink>>>,
@@ -122,6 +124,7 @@ impl Archive {
             csv_options,
             steps,
             files: ReadableFiles::default(),
+            inline: None,
             index_bytes: 0,
             zip: Some(ZipWriter::new_stream(Sink(sink))),
             written,
@@ -132,8 +135,9 @@ impl Archive {
     pub(super) async fn chunk(mut self) -> Result<Option<(Bytes, Self)>, StoreError> {
         while self.zip.is_some() {
             if self.steps.is_empty()
-                && let Some(entry) = self.source.next().await?
+                && let Some((entry, inline)) = self.source.next_with_files().await?
             {
+                self.inline = inline;
                 self = self.queue(entry).await?;
                 continue;
             }
@@ -166,7 +170,8 @@ impl Archive {
         .await?;
         let checked = match placed {
             Ok(placed) => {
-                let checked = check_files(&this.source.export, &placed).await?;
+                let checked =
+                    check_files(&this.source.export, this.inline.as_ref(), &placed).await?;
                 checked.map(|files| {
                     this.files = files;
                     placed
@@ -205,8 +210,12 @@ impl Archive {
                     zip.start_file(path, options)?;
                 }
                 Step::Open { hash, is_base64 } => {
-                    let file = self.files.get(hash)?.open()?;
-                    self.steps.push_front(Step::Copy(Box::new(file), is_base64));
+                    let inline = self.inline.as_ref().map(|it| it.read(hash)).transpose()?;
+                    let content: Box<dyn Read + Send> = match inline.flatten() {
+                        Some(bytes) => Box::new(Cursor::new(bytes)),
+                        None => Box::new(self.files.get(hash)?.open()?),
+                    };
+                    self.steps.push_front(Step::Copy(content, is_base64));
                 }
                 Step::Copy(mut content, is_base64) => {
                     let mut bytes = Vec::new();
@@ -243,18 +252,23 @@ fn step_of(piece: Piece) -> Step {
 /// Checks that the key may read every stored file of a result, and bounds their size, so that no entry needs ZIP64.
 async fn check_files(
     export: &source::Export,
+    inline: Option<&InlineFiles>,
     placed: &Placement,
 ) -> Result<Result<ReadableFiles, String>, StoreError> {
     let (mut files, mut total) = (ReadableFiles::default(), 0);
     for file in &placed.files {
         for piece in &file.pieces {
             if let Piece::File(hash) | Piece::Base64(hash) = piece {
-                match export.file(*hash).await? {
-                    Ok(file) => {
-                        total += file.bytes();
-                        files.insert(file);
+                if let Some(bytes) = inline.and_then(|it| it.size(*hash)) {
+                    total += bytes;
+                } else {
+                    match export.file(*hash).await? {
+                        Ok(file) => {
+                            total += file.bytes();
+                            files.insert(file);
+                        }
+                        Err(message) => return Ok(Err(message)),
                     }
-                    Err(message) => return Ok(Err(message)),
                 }
             }
             if total > MAX_RESULT_BYTES {

@@ -5,7 +5,7 @@ use std::io;
 use std::ops::Range;
 use std::sync::Arc;
 
-use datasets::export::{JsonKind, RowReader, StoredJson};
+use datasets::export::{InlineFiles, JsonKind, RowReader, StoredJson};
 use http_api::ItemError;
 use quota::Permit;
 use shared::ids::{Digest32, JobId, ShardIndex};
@@ -118,6 +118,9 @@ impl Entry {
     }
 }
 
+/// Reads a stored value. Returns the JSON that replaces its reference, if any, and a reader of what stays in the file.
+type Load<T> = fn(&StoredJson) -> io::Result<(Option<String>, Option<T>)>;
+
 /// The entries of a range of items, read from the database page by page.
 pub(super) struct Source {
     pub(super) export: Export,
@@ -177,22 +180,35 @@ impl Source {
         self.page = self.selected.iter().flatten().cloned().collect();
     }
 
-    /// Returns the next entry. A value that is stored as a JSON file is read from that file.
-    pub(super) async fn next(&mut self) -> Result<Option<Entry>, StoreError> {
-        Ok(self.advance(false).await?.map(|(entry, _)| entry))
+    /// Returns the next entry. A value that is stored as a JSON file is read from that file, but if it consists of files,
+    /// their contents stay there.
+    pub(super) async fn next_with_files(
+        &mut self,
+    ) -> Result<Option<(Entry, Option<InlineFiles>)>, StoreError> {
+        self.advance(
+            |json| match json.outline("$files")?.filter(|it| it.has_only_files) {
+                Some(outline) => Ok((Some(outline.json), Some(outline.files))),
+                None => Ok((Some(json.load()?), None)),
+            },
+        )
+        .await
     }
 
-    /// As [`Self::next`], but a generator's rows that are stored as a file stay there, and come as a reader.
+    /// As [`Self::next_with_files`], but it is a generator's rows that stay in their file, and come as a reader.
     pub(super) async fn next_with_rows(
         &mut self,
     ) -> Result<Option<(Entry, Option<RowReader>)>, StoreError> {
-        self.advance(true).await
+        self.advance(|json| match json.kind() == JsonKind::Rows {
+            true => Ok((None, Some(json.rows()?))),
+            false => Ok((Some(json.load()?), None)),
+        })
+        .await
     }
 
-    async fn advance(
+    async fn advance<T: Send + 'static>(
         &mut self,
-        streams_rows: bool,
-    ) -> Result<Option<(Entry, Option<RowReader>)>, StoreError> {
+        load: Load<T>,
+    ) -> Result<Option<(Entry, Option<T>)>, StoreError> {
         if self.page.is_empty() && self.selected.is_none() && self.next < self.range.end {
             let store = &self.export.app.store;
             let mut results = store.rows(self.job, ShardIndex(self.next)).await?;
@@ -205,13 +221,14 @@ impl Source {
         };
         self.next = entry.index + 1;
         if let Some(hash) = entry.outcome.as_deref().ok().and_then(json_file) {
-            entry.outcome = match self.export.open_json(hash).await? {
-                Ok(json) if streams_rows && json.kind() == JsonKind::Rows => {
-                    return Ok(Some((entry, Some(read(move || json.rows()).await?))));
+            match self.export.open_json(hash).await? {
+                Ok(json) => {
+                    let (value, rest) = read(move || load(&json)).await?;
+                    entry.outcome = value.map_or(entry.outcome, Ok);
+                    return Ok(Some((entry, rest)));
                 }
-                Ok(json) => Ok(read(move || json.load()).await?),
-                Err(message) => Err(message),
-            };
+                Err(message) => entry.outcome = Err(message),
+            }
         }
         Ok(Some((entry, None)))
     }
