@@ -23,20 +23,21 @@ const textOf = async ({ body }) => {
 };
 
 /**
- * Unwraps a run result into its return value or error.
+ * Unwraps a run result into its return value or error. It keeps its shard's number if failed shards are left out.
  * @param {any} result
  */
 const valueOf = (result) => {
   if (result?.returnType === undefined) return result;
-  return result.ok ? result.returnValue : { error: result.error };
+  if (!result.ok) return { error: result.error };
+  return result.shard === undefined ? result.returnValue : { shard: result.shard, value: result.returnValue };
 };
 
 /** @param {string} answer */
 const valuesOf = (answer) => {
-  const { result, partial, error } = parseKeepingDigits(answer);
+  const { result, partial } = parseKeepingDigits(answer);
   const reduced = result ?? partial;
   // A search without a hit has the aggregate `null`.
-  const known = reduced?.aggregate === undefined ? result ?? { error } : reduced.aggregate;
+  const known = reduced?.aggregate === undefined ? result : reduced.aggregate;
   return JSON.stringify(Array.isArray(known) ? known.map(valueOf) : valueOf(known), null, 2);
 };
 

@@ -17,7 +17,7 @@ pub(crate) use data::{
     create_grid, dataset, grid_axes, items, results, upload_file, upload_program,
 };
 
-use call::{Body, fetch_text, parse_response, send};
+use call::{Body, fetch_text, parse_response, post_once, send};
 
 use crate::browser;
 use crate::jobs::{Page, cursors};
@@ -65,10 +65,12 @@ impl Submission {
     pub(crate) const ALL: [Self; 3] = [Self::Script, Self::Items, Self::Add];
 }
 
-/// Posts a job to the route `path`. Returns its id and the server's note about its plan.
+/// Posts a job to the route `path`. Returns its id and the server's note about its plan. `typed` is the body as the
+/// form gave it. If the response to the same one was lost, this returns the job that it created.
 pub(crate) async fn submit(
     key: &Key,
     path: &str,
+    typed: &str,
     body: &str,
 ) -> Result<(JobId, Option<String>), CallError> {
     #[derive(Deserialize)]
@@ -77,7 +79,7 @@ pub(crate) async fn submit(
         job_id: String,
         note: Option<String>,
     }
-    let Created { job_id, note } = post(key, path, body).await?;
+    let Created { job_id, note } = parse_response(&post_once(key, path, typed, body).await?)?;
     Ok((
         job_id.parse().map_err(|_| CallError::InvalidResponse)?,
         note,

@@ -147,13 +147,17 @@ impl Inputs {
 
     /// Shows a body of `POST /api/jobs/run` in the matching form. The other forms and the restrictions stay.
     pub(crate) fn load_example(self, request: &str) {
-        let Some(Forms { kind, drafts, .. }) = Forms::of_request(request) else {
+        let Some(Forms {
+            kind, mut drafts, ..
+        }) = Forms::of_request(request)
+        else {
             return;
         };
         if kind == Submission::Items {
             // The current file was chosen for another program.
             self.clear_input();
         }
+        drafts[kind as usize].mark_as_example();
         self.of(kind).fill(&drafts[kind as usize]);
         self.kind.set(kind);
     }

@@ -4,7 +4,7 @@
 mod tests;
 
 use http_api::{
-    ControlState, JobCondition, JobList, JobOutcome, JobState, ReducerView, RunJsTask,
+    ControlState, JobCondition, JobList, JobOutcome, JobState, JobStatus, ReducerView, RunJsTask,
     ScriptReport, SessionList, SessionStatus, TaskView, WaitReason,
 };
 use shared::reduce::Parameter;
@@ -175,7 +175,7 @@ fn job_row(job: &JobState, now: UnixMillis) -> Row {
         Action::Pause => !is_over && !is_paused && job.is_sharded(),
         Action::Resume => !is_over && is_paused,
         Action::Cancel => !is_over,
-        Action::Retry => is_over && failed > 0 && job.session_id.is_none(),
+        Action::Retry => job.status == JobStatus::Done && failed > 0 && job.session_id.is_none(),
         Action::Delete => is_over,
     };
     let [created, updated] = [job.created_at, job.updated_at].map(|it| it.map_or(now, |it| it.0));

@@ -27,9 +27,13 @@ pub fn string(value: &RawValue) -> Option<String> {
         .then(|| serde_json::from_str(value.get()).ok())?
 }
 
-/// Returns a string without its quotes, and any other value as JSON.
+/// Returns a string without its quotes, an infinity by its name, and any other value as JSON.
 pub fn plain(value: &RawValue) -> String {
-    string(value).unwrap_or_else(|| value.get().into())
+    string(value).unwrap_or_else(|| match value.get() {
+        "1e999" => "Infinity".into(),
+        "-1e999" => "-Infinity".into(),
+        json => json.into(),
+    })
 }
 
 /// Indents one JSON value by two spaces per level, stopping after about `limit` bytes. Returns the text, and whether it

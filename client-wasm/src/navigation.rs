@@ -112,9 +112,10 @@ async fn prepare_view(store: Store, typed: Inputs) {
     browser::focus_when_rendered(heading).await;
 }
 
-/// Follows a job unless it is already being followed. Signing in again ends the subscription, so it is renewed here.
+/// Follows a job unless it is already being followed. One that has ended is fetched again, because it may have been
+/// deleted or retried since. Signing in again ends the subscription, so it is renewed here.
 fn show(store: Store, id: JobId) {
-    let is_known = store.peek(|state| state.job.as_ref().is_some_and(|job| job.id == id));
+    let is_known = store.peek(|state| state.awaited(id).is_some());
     if !is_known {
         store.apply(Event::JobReopened(id));
     }

@@ -24,6 +24,8 @@ pub struct ResultTable {
     pub heads: Vec<String>,
     pub entries: Vec<Entry>,
     pub notes: Vec<String>,
+    /// Whether the items or the results have more fields than the table has columns for.
+    pub hides_columns: bool,
     /// Whether an archive would hold any of the results as a file of its own.
     pub has_files: bool,
 }
@@ -60,8 +62,8 @@ impl ResultTable {
         let values = Vec::from_iter(pairs.iter().map(|(line, _)| values(line)));
         let shown = || values.iter().flat_map(|it| it.iter().take(MAX_GENERATED));
         let inputs = Vec::from_iter(pairs.iter().map(|(_, item)| input(item.as_deref())));
-        let input_names = names(&inputs, max_inputs);
-        let columns = names(
+        let (input_names, hides_inputs) = names(&inputs, max_inputs);
+        let (columns, hides_results) = names(
             &Vec::from_iter(shown().filter_map(|it| record(it))),
             MAX_COLUMNS,
         );
@@ -109,6 +111,7 @@ impl ResultTable {
                 .collect(),
             entries: entries.collect(),
             notes: notes(pairs),
+            hides_columns: hides_inputs || hides_results,
             has_files: shown().any(|it| is_file_like(it))
                 || pairs
                     .iter()
@@ -176,15 +179,18 @@ fn row(value: &RawValue, columns: &[String]) -> Vec<Cell> {
     vec![text.map_or_else(|| cell(value), |it| Cell::Text(cut(&it, MAX_TEXT_CHARS)))]
 }
 
-/// Returns the first `limit` distinct field names.
-fn names(objects: &[Object], limit: usize) -> Vec<String> {
+/// Returns the first `limit` distinct field names, and whether there are more.
+fn names(objects: &[Object], limit: usize) -> (Vec<String>, bool) {
     let mut names = Vec::new();
     for (name, _) in objects.iter().flat_map(|it| &it.0) {
-        if names.len() < limit && !names.contains(name) {
+        if !names.contains(name) {
+            if names.len() == limit {
+                return (names, true);
+            }
             names.push(name.clone());
         }
     }
-    names
+    (names, false)
 }
 
 fn input(item: Option<&RawValue>) -> Object {
@@ -283,6 +289,20 @@ mod tests {
             table.entries[1].rows[5],
             [Cell::Remark("and 1 more row".into())]
         );
+    }
+
+    #[test]
+    fn table_knows_whether_it_hides_input_columns() {
+        let item = serde_json::from_str(r#"{"a":1,"b":2}"#).ok();
+        let pairs = [(ResultLine::default(), item)];
+        assert!(ResultTable::of(&pairs, "Item", 1).hides_columns);
+        assert!(!ResultTable::of(&pairs, "Item", 2).hides_columns);
+    }
+
+    #[test]
+    fn infinity_is_shown_by_name() {
+        let table = table(&[r#"{"value":-1e999}"#]);
+        assert_eq!(table.entries[0].rows, [[Cell::Value("-Infinity".into())]]);
     }
 
     #[test]

@@ -269,6 +269,10 @@ pub fn job_error(error: &str, unit: &str) -> Option<String> {
     Some(match error.strip_prefix("reducer_error:") {
         Some(why) => {
             let why = why.replacen(" Shard ", &format!(" {} ", format::capitalized(unit)), 1);
+            let why = why.replace(
+                "The job's `reducer` names",
+                "In the form, \"Results are\" names",
+            );
             format!("The results could not be reduced: {why}")
         }
         None => error.to_owned(),

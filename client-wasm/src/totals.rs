@@ -1,6 +1,7 @@
 //! The aggregate of a job's shards, formatted for display.
 
 use http_api::{AggregateValue, AggregateView, JsNumber, ReducedResult};
+use shared::reduce::Parameter;
 
 use crate::format::number;
 use crate::headline::Figure;
@@ -24,7 +25,13 @@ impl Totals {
             AggregateView::Rows(_) | AggregateView::Best(_) | AggregateView::Hit(_) => Vec::new(),
             AggregateView::Numbers(numbers) => {
                 let numbers = numbers.0.iter();
+                // Over plain numbers, `*` also adds up the fields of the runs themselves, which nobody asked for.
+                let is_plain = result.aggregate.number("returnValue").is_some()
+                    && matches!(result.reducer.parameters.get("fields"), Some(Parameter::Texts(it)) if *it == ["*"]);
                 numbers
+                    .filter(|(name, _)| {
+                        !is_plain || !["ok", "exitCode", "durationMs"].contains(&name.as_str())
+                    })
                     .filter_map(|(name, value)| match value {
                         AggregateValue::Number(nearest) => Some(row(result, name, *nearest)),
                         AggregateValue::Counts(_) => None,
@@ -152,6 +159,15 @@ mod tests {
             json!({"aggregate": {"value": 1e21}}),
         );
         assert_eq!(greatest.rows, rows(&[("greatest x", "1e+21")]));
+    }
+
+    #[test]
+    fn sum_of_plain_numbers_is_shown_alone() {
+        let sum = totals(
+            json!({"type": "sum", "fields": ["*"]}),
+            json!({"aggregate": {"durationMs": 9, "exitCode": 0, "ok": 2, "returnValue": 42}}),
+        );
+        assert_eq!(sum.rows, rows(&[("returnValue", "42")]));
     }
 
     #[test]

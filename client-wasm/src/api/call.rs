@@ -130,6 +130,19 @@ pub(super) async fn send_as(
     Ok(response)
 }
 
+/// Posts JSON through the JavaScript function `postOnce`, which gives it an idempotency key.
+pub(super) async fn post_once(
+    key: &Key,
+    path: &str,
+    typed: &str,
+    body: &str,
+) -> Result<String, CallError> {
+    let text = try_lazy("postOnce", &[&*key.0, path, typed, body].map(JsValue::from)).await;
+    text.map_err(error_from)?
+        .as_string()
+        .ok_or(CallError::InvalidResponse)
+}
+
 /// Converts an exception of the JavaScript function `sendRequest` into a `CallError`. An exception with an HTTP status
 /// is an error response from the server. Any other exception means that the server is unreachable.
 fn error_from(thrown: JsValue) -> CallError {

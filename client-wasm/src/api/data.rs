@@ -169,8 +169,12 @@ fn format_of(name: &str) -> &'static str {
 
 /// Requests the per-item or per-shard results of a job in `format`.
 pub(crate) async fn results(key: &Key, id: JobId, format: &str) -> Result<Response, CallError> {
-    // Without a byte order mark, Excel reads a CSV file in the system's code page.
-    let mark = if format == "csv" { "&bom=1" } else { "" };
-    let path = format!("api/jobs/{id}/results?format={format}{mark}");
+    let option = match format {
+        // Without a byte order mark, Excel reads a CSV file in the system's code page.
+        "csv" => "&bom=1",
+        "json" | "ndjson" => "&items=1",
+        _ => "",
+    };
+    let path = format!("api/jobs/{id}/results?format={format}{option}");
     send(key.into(), &path, None).await
 }

@@ -113,6 +113,10 @@ pub(crate) fn collected_view(collected: &Collected) -> AnyView {
             format::grouped(known)
         )
     };
+    let lack = (collected.skipped > 0).then(|| {
+        let skipped = format::counted(collected.skipped, "failed shard");
+        el("p#skipped.error").text(format!("Incomplete: {skipped} left out."))
+    });
     let is_empty = known > 0
         && collected
             .rows
@@ -122,6 +126,7 @@ pub(crate) fn collected_view(collected: &Collected) -> AnyView {
     let rows: Vec<AnyView> = collected.rows.iter().enumerate().map(row).collect();
     card("collected", "Results", None)
         .child(hint(summary))
+        .optional(lack)
         .child(note.into_any())
         .child(el("div#result.rows").child(rows.into_any()))
         .view()
@@ -134,14 +139,14 @@ fn row((at, run): (usize, &RunEnvelope)) -> AnyView {
         (None, None) => run.return_type.clone(),
     };
     let class = if run.ok { "mono" } else { "mono error" };
-    let run = run.clone();
+    let (shard, run) = (run.shard.unwrap_or(at as u64), run.clone());
     // A row's content is rendered only once the row is opened.
     let opened = RwSignal::new(false);
     let inside = move || opened.get().then(|| run_view(&run, Position::Row));
     view! {
         <details on:toggle=move |_| opened.set(true)>
             <summary>
-                <span class="hint" prop:textContent={at.to_string()}></span>
+                <span class="hint" prop:textContent={shard.to_string()}></span>
                 <span class=class prop:textContent=preview></span>
             </summary>
             {inside}

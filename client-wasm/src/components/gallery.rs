@@ -11,8 +11,8 @@ use crate::components::elements::{Element, alert, el};
 use crate::components::field::{Fields, dynamic, text};
 use crate::components::input_form;
 use crate::components::polled::{ON_DEMAND, Polled};
-use crate::form::{Draft, Field};
-use crate::lazy::{call_lazy, spawn_lazy};
+use crate::form::{Draft, Field, is_starter};
+use crate::lazy::{call_lazy, confirmed, spawn_lazy};
 use crate::store::Store;
 
 #[derive(Clone, Deserialize)]
@@ -127,11 +127,11 @@ impl Gallery {
                     .child(el("span.hint").text(&example.says)),
             )
             .child(el("small.tag").text(&example.tag))
-            .on("click", move |_| self.choose(&example));
+            .on("click", move |_| spawn_local(self.choose(example.clone())));
         el("li").child(card).view()
     }
 
-    fn choose(self, example: &Example) {
+    async fn choose(self, example: Example) {
         if let Some(command) = &example.command {
             let detail = format!(
                 "{} It needs files that are too large for this page. Run it in a checkout of the repository:",
@@ -142,7 +142,13 @@ impl Gallery {
                 vec![(&example.title).into(), detail.into(), command.into()],
             );
         }
-        self.load(example);
+        let warning = "The example would replace the program that you have typed.";
+        if self.would_lose_program(&example)
+            && !confirmed("Replace your program?", warning, "Replace").await
+        {
+            return;
+        }
+        self.load(&example);
         self.chosen.set(example.title.clone());
         if let Some(grid) = &example.grid {
             self.items.typed.field(Field::Grid).set(grid.clone());
@@ -154,6 +160,22 @@ impl Gallery {
         } else {
             spawn_lazy("chooseExampleFiles", vec![(&example.title).into()]);
         }
+    }
+
+    /// Whether the form that `example` fills has a program that the gallery could not bring back.
+    fn would_lose_program(self, example: &Example) -> bool {
+        let loaded = |it: &Example| Draft::of_request(it.request.get());
+        let (form, field) = match loaded(example).and_then(|it| it.source) {
+            Some(_) => (self.items, Field::ItemCode),
+            None => (self.script, Field::Code),
+        };
+        let code = form.typed.field(field).get_untracked();
+        let examples = self.examples.get().unwrap_or_default();
+        !is_starter(&code)
+            && !examples
+                .iter()
+                .filter_map(loaded)
+                .any(|it| it.draft[field] == code)
     }
 
     fn load(self, example: &Example) {

@@ -161,17 +161,23 @@ fn reading_options(store: Store, fields: Fields) -> Element {
         (error.with(Option::is_some) && fields.typed.table.with(Option::is_none))
             || before == Some(&true)
     });
+    let name = fields.typed.field(Field::FileName);
     let read_again = move || {
-        if let Some(file) = file.get() {
-            fields.typed.table.set(None);
-            spawn_local(upload(store, fields, file));
+        fields.typed.table.set(None);
+        match file.get() {
+            Some(file) => spawn_local(upload(store, fields, file)),
+            // A page loses its access to a file when it is reloaded.
+            None => fields.typed.upload_status.set(format!(
+                "Choose {} again to read it with these options.",
+                name.get()
+            )),
         }
     };
     fold(
         "details#reading.fold",
         "Encoding, header, column types and other reading options",
     )
-    .shown_if(move || file.get().is_some_and(|it| !it.name().ends_with('/')))
+    .shown_if(move || name.with(|it| !it.is_empty() && !it.ends_with('/')))
     .live("open", flag(move || was_rejected.get()))
     .on("change", move |_| read_again())
     .child(row)
@@ -183,10 +189,8 @@ pub(crate) fn take_file(store: Store, fields: Fields) {
         return;
     };
     let typed = fields.typed;
-    // After a reload, only the dataset is left of the earlier file.
-    let earlier = typed.file.get_untracked().map(|it| it.name());
-    let earlier = earlier.or_else(|| Some(typed.table.get_untracked()?.name.clone()));
-    if earlier != Some(file.name()) {
+    if typed.field(Field::FileName).get_untracked() != file.name() {
+        typed.field(Field::FileName).set(file.name());
         Field::READING
             .into_iter()
             .for_each(|it| typed.field(it).set(String::new()));
@@ -227,6 +231,7 @@ pub(crate) async fn create_grid(store: Store, fields: Fields) {
         return;
     };
     browser::forget_file(FILE);
+    fields.typed.field(Field::FileName).set(String::new());
     let is_current = begin(fields, "Creating the grid …");
     match api::create_grid(&key, &draft.grid()).await {
         _ if !is_current() => {}

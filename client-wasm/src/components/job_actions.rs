@@ -18,6 +18,7 @@ use crate::store::Store;
 
 const CANCEL: &str = "Cancel";
 const CONFIRM_CANCEL: &str = "Really cancel?";
+const CSV_HINT: &str = "In CSV, text that a spreadsheet would calculate gets a leading apostrophe.";
 const NOT_COPIED: &str = "It could not be copied. Reload the page.";
 
 #[derive(Debug, Clone, Copy)]
@@ -118,8 +119,10 @@ pub(crate) fn JobActions() -> impl IntoView {
             is_confirming_stop.set(false);
             is_copied.set(false);
         };
+        // The style sheet keeps the button this wide while it says "Copied", so that its neighbours do not move.
+        let widest = if id == "copy" { copied } else { label };
         view! {
-            <button type="button" id=id hidden=hidden on:click=press on:blur=forget prop:textContent=label></button>
+            <button type="button" id=id hidden=hidden data-widest=widest on:click=press on:blur=forget prop:textContent=label></button>
         }
         .into_any()
     })
@@ -139,6 +142,7 @@ pub(crate) fn JobActions() -> impl IntoView {
             <a class="button" id="clone" hidden=cannot_clone href=clone>"Change and run"</a>
             {buttons}
         </div>
+        <p class="hint" id="csv-hint" hidden=hidden_unless_available(store, Action::SaveResults("csv")) prop:textContent=CSV_HINT></p>
         {error_message("job-actions-error", errors.text())}
     }
 }
@@ -153,7 +157,7 @@ fn hidden_unless_available(store: Store, action: Action) -> Text {
         Action::Save => |state| state.job.as_ref()?.has_file().then(String::new),
         Action::Copy => |state| {
             let job = state.job.as_ref()?;
-            (job.has_file() || job.has_results()).then(String::new)
+            (job.has_answer() || job.has_results()).then(String::new)
         },
         // Collected results need no JSON button: the job's own JSON download has them.
         Action::SaveResults("json") => |state| state.job.as_ref()?.has_results().then(String::new),

@@ -132,6 +132,11 @@ pub(crate) fn all_results(id: JobId) -> Element {
                 .live("id", table_id)
                 .child(table_view(table)),
         )
+        .child(
+            el("p#more-columns.hint")
+                .shown_if(move || table.get().is_some_and(|it| it.hides_columns))
+                .text("Only the first columns are shown. The downloads have all of them."),
+        )
         .child(paging)
 }
 

@@ -188,7 +188,10 @@ fn more(fields: Fields) -> AnyView {
 
 fn plan(draft: &Draft) -> String {
     match (draft.is_sharded(), draft.total_shards()) {
-        (false, _) => "Runs once, on one device.".to_owned(),
+        (false, Some(_)) => {
+            "Runs once: this program does not use the example's units and fields.".to_owned()
+        }
+        (false, None) => "Runs once, on one device.".to_owned(),
         (true, Some(shards)) => {
             let reducer = draft
                 .reducer(Field::Reducer)

@@ -60,6 +60,7 @@ pub(crate) fn submit(what: Submission, store: Store, fields: Fields, is_busy: Rw
             let text = format!("{text} If you run the job again, it gets your own time zone.");
             return errors.set_general(Some(text));
         }
+        let as_typed = body.clone();
         let body = match what {
             Submission::Script => with_known(body).await,
             Submission::Items | Submission::Add => body,
@@ -72,7 +73,7 @@ pub(crate) fn submit(what: Submission, store: Store, fields: Fields, is_busy: Rw
             PROGRAMS => with_local_settings(body).await,
             _ => body,
         };
-        match api::submit(&key, path, &body).await {
+        match api::submit(&key, path, &as_typed, &body).await {
             Ok((job, note)) => {
                 if what != Submission::Add {
                     drafts::submitted(store, route, job);

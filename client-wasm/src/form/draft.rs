@@ -5,7 +5,7 @@ use std::ops::{Index, IndexMut};
 
 use serde::{Deserialize, Serialize};
 
-use super::field::{EXAMPLE, Field};
+use super::field::Field;
 
 /// The raw text of every field of a form.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -14,12 +14,6 @@ pub struct Draft([String; Field::ALL.len()]);
 
 /// The stored form of a draft: the fields that differ from their defaults, by id.
 type Changes = BTreeMap<String, String>;
-
-/// Guesses from its length whether a program is the form's or the gallery's estimate of pi.
-pub const fn is_example(code_bytes: usize) -> bool {
-    const IN_GALLERY: usize = include_str!("../../../examples/pi-sharded.js").len();
-    code_bytes == EXAMPLE.len() || code_bytes == IN_GALLERY
-}
 
 impl Default for Draft {
     fn default() -> Self {

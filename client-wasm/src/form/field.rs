@@ -115,6 +115,10 @@ pub enum Field {
     Comment,
     /// As [`Self::TimeoutMs`], for each item.
     ItemTimeoutMs,
+    /// The units and the reducer as an example has set them; empty in the copy of a job. It has no input.
+    ExampleSettings,
+    /// The name of the file that the reading options belong to. It has no input.
+    FileName,
 }
 
 /// The script that the form starts with.
@@ -154,14 +158,18 @@ def run(item):
 /// Returns the example that should replace `code` after a switch to `language`. Returns `None` if `code` is already
 /// that example, or the user's own.
 pub fn item_example(language: &str, code: &str) -> Option<&'static str> {
-    let is_untouched = code.trim().is_empty() || ITEM_EXAMPLES.iter().any(|(_, it)| *it == code);
     let (_, example) = ITEM_EXAMPLES.iter().find(|(name, _)| *name == language)?;
-    (is_untouched && code != *example).then_some(*example)
+    (is_starter(code) && code != *example).then_some(*example)
+}
+
+/// Whether `code` is empty, or a program that a form starts with.
+pub fn is_starter(code: &str) -> bool {
+    code.trim().is_empty() || code == EXAMPLE || ITEM_EXAMPLES.iter().any(|(_, it)| *it == code)
 }
 
 impl Field {
     /// All fields, in the order of their declaration.
-    pub const ALL: [Self; 58] = [
+    pub const ALL: [Self; 60] = [
         Self::Code,
         Self::Args,
         Self::TimeoutMs,
@@ -220,6 +228,8 @@ impl Field {
         Self::Quote,
         Self::Comment,
         Self::ItemTimeoutMs,
+        Self::ExampleSettings,
+        Self::FileName,
     ];
 
     /// The options for reading a file. Their ids are their names in the API and in `cluster map`.
@@ -314,6 +324,8 @@ impl Field {
             Self::Quote => "quote",
             Self::Comment => "comment",
             Self::ItemTimeoutMs => "item-timeout",
+            Self::ExampleSettings => "example-settings",
+            Self::FileName => "file-name",
         }
     }
 
@@ -326,6 +338,7 @@ impl Field {
             Self::UnitsPerShard => "2000000",
             Self::Reducer => "sum",
             Self::SumFields => "hits, samples",
+            Self::ExampleSettings => "200000000|2000000|sum|hits, samples",
             Self::ExtremeField => "value",
             Self::FirstOperand => "2",
             Self::SecondOperand => "40",
@@ -375,6 +388,7 @@ impl Field {
             | Self::Quote
             | Self::Comment
             | Self::ItemTimeoutMs
+            | Self::FileName
             | Self::AllowDowngrade => "",
         }
     }

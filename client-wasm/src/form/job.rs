@@ -16,11 +16,12 @@ const MAX_NAME_CHARS: usize = 120;
 pub const PROGRAMS: &str = "api/jobs/run";
 
 impl Draft {
-    /// Whether either of the unit fields is filled in.
+    /// Whether either of the unit fields is filled in, and is meant for this program.
     pub fn is_sharded(&self) -> bool {
         [Field::TotalUnits, Field::UnitsPerShard]
             .iter()
             .any(|&field| !self.typed(field).is_empty())
+            && !self.has_leftover_units()
     }
 
     /// Returns the number of shards, if both unit fields are valid.
@@ -119,6 +120,7 @@ impl Draft {
     /// Returns the route and the JSON body for the script form, or the first invalid field.
     pub fn submission(&self) -> Result<(&'static str, String), FieldError> {
         let mut request = self.program()?;
+        self.check_leftover_fields()?;
         let units = request.units.zip(request.units_per_shard);
         let Some((total, each)) =
             units.filter(|_| self[Field::AllowDowngrade] == "yes" && self.can_run_whole())
@@ -419,7 +421,7 @@ mod tests {
     #[test]
     fn only_plain_javascript_may_be_downgraded() {
         let yes = (Field::AllowDowngrade, "yes");
-        let code = (Field::Code, "return 1");
+        let code = (Field::Code, "return { hits: 1, samples: 1 }");
         let (path, body) = form(&[yes, code, (Field::Name, "x")]).submission().unwrap();
         let body: Value = serde_json::from_str(&body).unwrap();
         let units = json!({"totalUnits": 200_000_000, "unitsPerShard": 2_000_000});

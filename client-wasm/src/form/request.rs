@@ -239,7 +239,12 @@ impl Draft {
         let shards = parsed.object("shardConfig");
         let mut draft = Self::default();
         draft.load_reducer(Field::Reducer, &parsed.object("reducer"));
-        for field in [Field::Code, Field::TotalUnits, Field::UnitsPerShard] {
+        for field in [
+            Field::Code,
+            Field::TotalUnits,
+            Field::UnitsPerShard,
+            Field::ExampleSettings,
+        ] {
             draft[field].clear();
         }
         for (field, raw_fields, name) in [

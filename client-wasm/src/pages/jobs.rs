@@ -42,8 +42,8 @@ struct Jobs {
     /// The URL fragment, whose query has the filter, the search and the page.
     fragment: RwSignal<String>,
     page: Polled<Page>,
-    /// The selected rows as they were when selected. They may be on other pages.
-    selection: RwSignal<Vec<Row>>,
+    /// The paths of the rows that the user has ticked. Only those that are shown count as selected.
+    ticked: RwSignal<Vec<String>>,
     errors: FormErrors,
 }
 
@@ -68,7 +68,7 @@ pub(super) fn page() -> Element {
         store: expect_context(),
         fragment,
         page,
-        selection: RwSignal::default(),
+        ticked: RwSignal::default(),
         errors: FormErrors::default(),
     };
     let is_empty = move || page.get().is_some_and(|it| it.rows.is_empty());
@@ -188,8 +188,9 @@ impl Jobs {
             move || self.has_selection() && self.shown().iter().all(|it| self.is_selected(it));
         let all = self
             .checkbox(has_all, move |is_on| {
-                self.selection
-                    .set(if is_on { self.shown() } else { Vec::new() })
+                self.shown()
+                    .into_iter()
+                    .for_each(|it| self.select(it, is_on))
             })
             .set("aria-label", "Select all on this page")
             .live_switch("indeterminate", move || self.has_selection() && !has_all());
@@ -268,44 +269,38 @@ impl Jobs {
             .unwrap_or_default()
     }
 
+    /// An action must not reach a job that the filter, the search or the page hides.
+    fn selection(self) -> Vec<Row> {
+        let mut rows = self.shown();
+        rows.retain(|it| self.is_selected(it));
+        rows
+    }
+
     fn has_selection(self) -> bool {
-        !self.selection.with(Vec::is_empty)
+        !self.selection().is_empty()
     }
 
     fn is_selected(self, row: &Row) -> bool {
-        self.selection
-            .with(|rows| rows.iter().any(|it| it.path == row.path))
+        self.ticked.with(|paths| paths.contains(&row.path))
     }
 
     fn select(self, row: Row, is_on: bool) {
-        self.selection.try_update(|rows| {
-            rows.retain(|it| it.path != row.path);
-            rows.extend(is_on.then_some(row));
+        self.ticked.try_update(|paths| {
+            paths.retain(|it| *it != row.path);
+            paths.extend(is_on.then_some(row.path));
         });
     }
 
-    /// Returns the selected rows to which the key may apply `action`, in their latest known state.
+    /// Returns the selected rows to which the key may apply `action`.
     fn targets(self, action: Action) -> Vec<Row> {
-        let shown = self.shown();
-        let latest = |row: Row| {
-            shown
-                .iter()
-                .find(|it| it.path == row.path)
-                .cloned()
-                .unwrap_or(row)
-        };
-        let applies = |row: &Row| {
+        let mut rows = self.selection();
+        rows.retain(|row| {
             row.actions.contains(&action)
                 && self
                     .store
                     .peek(|state| state.may_control(row.owner.as_ref()))
-        };
-        self.selection
-            .get()
-            .into_iter()
-            .map(latest)
-            .filter(applies)
-            .collect()
+        });
+        rows
     }
 
     fn action_bar(self) -> Element {
@@ -316,12 +311,11 @@ impl Jobs {
             })
             .shown_if(move || !self.targets(action).is_empty())
         });
-        let copy = text(move || match &self.selection.get()[..] {
+        let copy = text(move || match &self.selection()[..] {
             [only] => only.copy.map(browser::address),
             _ => None,
         });
-        let count =
-            text(move || Some(counted(self.selection.with(Vec::len) as u64, "job") + " chosen"));
+        let count = text(move || Some(counted(self.selection().len() as u64, "job") + " chosen"));
         el("div.chosen")
             .shown_if(move || self.has_selection())
             .child(el("p").set("role", "status").live_text(count))

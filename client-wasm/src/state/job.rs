@@ -8,10 +8,10 @@ use http_api::{
     ShardCounts, TaskView, WaitReason, unit_name,
 };
 use shared::ids::JobId;
+use shared::job::OnShardError;
 use shared::time::{Millis, UnixMillis};
 
 use super::Outcome;
-use crate::form::is_example;
 use crate::results::Pair;
 
 #[derive(Debug, Clone)]
@@ -226,9 +226,12 @@ impl FollowedJob {
     }
 
     /// Whether the job's table or JSON leaves something out. Those of a job that keeps all results list the failed
-    /// items with their errors.
+    /// items with their errors, unless it skips them.
     pub fn lacks_entries(&self) -> bool {
-        self.has_ended_early() || (self.is_partial() && !self.keeps_results())
+        let skips = self
+            .task()
+            .is_some_and(|it| it.on_shard_error == Some(OnShardError::Skip));
+        self.has_ended_early() || (self.is_partial() && (skips || !self.keeps_results()))
     }
 
     fn has_ended_early(&self) -> bool {
@@ -266,9 +269,10 @@ impl FollowedJob {
         value.is_some_and(|value| value.get().starts_with("{\"$"))
     }
 
-    /// Whether the job runs the form's default example, which estimates pi.
+    /// Whether the job's name starts with the word "pi", as those of the examples that estimate it do.
     pub fn is_about_pi(&self) -> bool {
-        self.task().is_some_and(|task| is_example(task.code_bytes))
+        let word = self.name().and_then(|it| it.split([' ', '-', '.']).next());
+        matches!(word, Some("Pi" | "pi"))
     }
 
     /// Returns the server's estimate of the job's remaining time, or `None` while the connection to the server is
@@ -322,6 +326,13 @@ impl FollowedJob {
     /// Whether the job's JSON is offered for download: the job is over, fully fetched, and has no per-item results.
     pub fn has_file(&self) -> bool {
         self.is_over() && self.awaited().is_none() && !self.has_results() && !self.is_calls()
+    }
+
+    /// Whether the job has ended with a result, or with the aggregate of some shards.
+    pub fn has_answer(&self) -> bool {
+        let has_part =
+            self.reduced().is_some_and(|it| it.completed_shards > 0) && !self.keeps_results();
+        self.has_file() && (self.outcome.is_some() || has_part)
     }
 
     /// Whether per-item results can be downloaded, which includes those of a cancelled job.
@@ -424,13 +435,13 @@ impl FollowedJob {
         }
     }
 
-    /// Returns the available actions: pause or resume, and stop; after the end, retry if shards have failed.
+    /// Returns the available actions: pause or resume, and stop; once it is done, retry if shards have failed.
     pub fn actions(&self) -> Vec<JobAction> {
         let Some(state) = &self.state else {
             return Vec::new();
         };
         if self.is_over() {
-            let has_failures = self.failures() > 0 && !self.is_calls();
+            let has_failures = self.failures() > 0 && !self.is_calls() && !self.has_ended_early();
             return has_failures
                 .then_some(JobAction::Retry)
                 .into_iter()

@@ -2,9 +2,10 @@
 //!
 //! A collected result can be a gigabyte. Only its first rows are parsed, from a response that may be cut anywhere.
 
-use http_api::{ItemsResult, JobState, ReducedResult, RunEnvelope, TaskView};
+use http_api::{ItemsResult, JobState, ReducedResult, RunEnvelope, ShardCounts, TaskView};
 use serde::Deserializer;
 use serde::de::{DeserializeSeed, Error, IgnoredAny, MapAccess, SeqAccess, Visitor};
+use shared::job::OnShardError;
 
 pub const MAX_ROWS: usize = 100;
 
@@ -28,6 +29,8 @@ pub struct Collected {
     pub rows: Vec<RunEnvelope>,
     /// The number of all results.
     pub total: u64,
+    /// The number of failed shards that were left out.
+    pub skipped: u64,
 }
 
 /// The response has no result of the kind that the job should have.
@@ -44,8 +47,13 @@ impl Outcome {
         if done.as_ref().is_ok_and(keeps_results_apart) {
             return Ok(Self::Items);
         }
-        if let Some(total) = collected_by(&state.task) {
-            return first_rows(body, total).map(Self::Collected);
+        if let Some((total, skipped)) = collected_by(&state.task) {
+            let rows = first_rows(body)?;
+            return Ok(Self::Collected(Collected {
+                rows,
+                total,
+                skipped,
+            }));
         }
         let done = done?;
         let result = done.result.as_ref().ok_or(NotReadable)?.get();
@@ -66,15 +74,20 @@ fn keeps_results_apart(done: &JobState) -> bool {
     result.is_some_and(|result| serde_json::from_str::<ItemsResult>(result.get()).is_ok())
 }
 
-/// Returns the number of results, if the job has the `collect` reducer.
-fn collected_by(task: &TaskView) -> Option<u64> {
+/// Returns the numbers of results and of skipped shards, if the job has the `collect` reducer.
+fn collected_by(task: &TaskView) -> Option<(u64, u64)> {
     match task {
         TaskView::RunJs(task) => {
             let reducer = task.reducer.as_ref();
             let shards = task
                 .shards
                 .filter(|_| reducer.is_some_and(|it| it.name == "collect"));
-            shards.map(|shards| shards.completed)
+            let ShardCounts {
+                completed, failed, ..
+            } = shards?;
+            let skips = task.on_shard_error == Some(OnShardError::Skip);
+            let skipped = if skips { failed } else { 0 };
+            Some((completed.saturating_sub(skipped), skipped))
         }
         TaskView::Add { .. } => None,
     }
@@ -86,7 +99,7 @@ fn whole_characters(bytes: &[u8]) -> &str {
     valid.map_or("", |chunk| chunk.valid())
 }
 
-fn first_rows(body: &str, total: u64) -> Result<Collected, NotReadable> {
+fn first_rows(body: &str) -> Result<Vec<RunEnvelope>, NotReadable> {
     let mut rows = Vec::new();
     let at_rows = At {
         path: &["result", "aggregate"],
@@ -96,7 +109,7 @@ fn first_rows(body: &str, total: u64) -> Result<Collected, NotReadable> {
     let body = body.trim_end_matches(['-', '+', '.', 'e', 'E']);
     match at_rows.deserialize(&mut serde_json::Deserializer::from_str(body)) {
         Err(error) if !error.is_eof() => Err(NotReadable),
-        Ok(()) | Err(_) => Ok(Collected { rows, total }),
+        Ok(()) | Err(_) => Ok(rows),
     }
 }
 

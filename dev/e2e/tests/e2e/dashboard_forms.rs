@@ -123,6 +123,17 @@ async fn file_is_read_again_with_each_option() -> Result<()> {
     }
     shows(&page, "#sample", "1\t\u{c3}\u{a9}").await?;
     check(&page, "reading options").await?;
+    page.reload().await?;
+    shows(&page, "#sample", "1\t\u{c3}\u{a9}").await?;
+    page.click("#reading summary").await?;
+    page.fill("#encoding", "utf-8").await?;
+    page.click("#new-job").await?;
+    shows(&page, "#file-state", "Choose a.txt again").await?;
+    page.reload().await?;
+    shows(&page, "#reading", "reading options").await?;
+    choose_file(&page, "a.txt", "1 \u{e9}\n2 b\n").await?;
+    shows(&page, "#sample", "1\t\u{e9}").await?;
+    page.click("#reading summary").await?;
     page.fill("#sheet", "Q1").await?;
     page.click("#new-job").await?;
     shows(&page, "#file-error", "sheet").await?;
@@ -179,6 +190,74 @@ async fn results_that_lack_items_say_so_and_a_double_click_cancels_nothing() -> 
         table.starts_with('\u{feff}') && table.contains("1,Ay\u{15f}e"),
         "{table}"
     );
+    page.click("#download-ndjson").await?;
+    let lines = saved(&files.path().join(format!("results-{job}.partial.ndjson"))).await?;
+    assert_eq!(
+        serde_json::from_str::<Value>(&lines)?,
+        json!({"index": 0, "value": {"name": "Ay\u{15f}e"}, "item": {"x": 1}})
+    );
+    let left = "document.querySelector('#download-csv').getBoundingClientRect().left";
+    let before = page.evaluate(left).await?;
+    page.click("#copy").await?;
+    shows(&page, "#copy", "Copied").await?;
+    assert_eq!(page.evaluate(left).await?, before);
+
+    let code = "if (index === 1) throw new Error('no'); return index / (index % 2)";
+    let request = json!({
+        "code": code, "units": 4, "unitsPerShard": 1, "reducer": {"type": "collect"}, "onShardError": "skip",
+    });
+    let job = text(
+        &cluster.api().post("/api/jobs/run", &request)?.body,
+        "jobId",
+    )?
+    .to_owned();
+    visit(&page, &format!("jobs/{job}")).await?;
+    shows(&page, "#skipped", "1 failed shard").await?;
+    assert_eq!(
+        texts(&page, "#result summary .hint").await?,
+        ["0", "2", "3"]
+    );
+    page.click("#download-csv").await?;
+    let table = saved(&files.path().join(format!("results-{job}.partial.csv"))).await?;
+    assert_eq!(table, "\u{feff}index,result\r\n0,\r\n2,inf\r\n3,3\r\n");
     page.check_console(&[])?;
+    cluster.close().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn first_program_is_kept_runs_once_and_is_gone_after_its_deletion() -> Result<()> {
+    let cluster = Cluster::start().await?;
+    let _tab = cluster.join().await?;
+    let page = open_signed_in(&cluster).await?;
+    page.wait_until("document.querySelector('.cm-content#code')")
+        .await?;
+    page.fill("#code", "return args.a + args.b").await?;
+    page.fill("#args", r#"{"a": 2, "b": 40}"#).await?;
+    page.click("#gallery button").await?;
+    page.click("dialog [value=no]").await?;
+
+    page.evaluate(
+        "{ const real = fetch; globalThis.fetch = async (request) => { const response = await real(request); \
+         if (request.method !== 'POST') return response; globalThis.fetch = real; throw new TypeError('cut off') } } 0",
+    )
+    .await?;
+    page.click("#submit").await?;
+    shows(&page, "#form-error", "cannot be reached").await?;
+    page.click("#submit").await?;
+    shows(&page, "#result", "42").await?;
+    let jobs = cluster.api().get("/api/jobs")?.body;
+    assert_eq!(jobs["jobs"].as_array().map(Vec::len), Some(1), "{jobs}");
+
+    visit(&page, "jobs").await?;
+    page.click("#jobs tbody [type=checkbox]").await?;
+    page.fill("#search", "another").await?;
+    page.wait_until("!document.querySelector('#delete-chosen').checkVisibility()")
+        .await?;
+    page.fill("#search", "").await?;
+    page.click("#delete-chosen").await?;
+    page.click("dialog [value=yes]").await?;
+    shows(&page, "#no-jobs", "No job yet").await?;
+    page.evaluate("history.back()").await?;
+    shows(&page, "#job-panel", "not found").await?;
     cluster.close().await
 }
