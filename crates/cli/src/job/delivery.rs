@@ -11,6 +11,7 @@ mod large_file;
 mod lines;
 mod partial_file;
 mod picture;
+mod replace;
 mod stale;
 pub(crate) mod stamp;
 mod summary;
@@ -44,6 +45,7 @@ pub(crate) use joined::{Content, is_stdout_the_result};
 use lines::Lines;
 pub(crate) use partial_file::PartialFile;
 use picture::Picture;
+pub(crate) use replace::{FileId, replace};
 use summary::Summary;
 
 type ResultTest<'t> = dyn FnMut(&ResultLine) -> Result<bool, Failure> + 't;
@@ -186,7 +188,7 @@ pub(crate) fn flag_earlier_output(destination: &Destination, is_single_run: bool
     match destination {
         Destination::Directory(path, template) if is_single_run => {
             let mut directory = Directory::new(path, template.clone());
-            directory.fail(0, "null");
+            directory.set_aside(0, "null");
             directory.report();
         }
         Destination::File(path, _)
@@ -440,6 +442,13 @@ fn paint(
             .and_then(|()| picture.write(&mut part))
             .map_err(unwritable)?;
         conclude(part, path, &end).map_err(unwritable)?;
+    } else if end.status == "done" && path.is_file() {
+        let old = replace::set_aside(path).map_err(unwritable)?;
+        let note = format!(
+            "Note: there are no tiles, so the earlier picture was renamed to {}",
+            old.display()
+        );
+        output::err(&output::one_line(&note));
     }
     Ok(end)
 }
@@ -466,26 +475,32 @@ fn fill_directory(
     let end = follow(client, job, 0, reading, unwritable, |line| {
         let index = line.result.index.unwrap_or_default();
         let value = match &line.result {
-            ResultLine { error: Some(_), .. } if directory.was_in_use() => {
-                directory.fail(index, items.get(index)?);
-                return Ok(());
-            }
             ResultLine {
-                rows: Some(rows), ..
+                rows: Some(rows),
+                error: None,
+                ..
             } => format!(r#"{{"$rows":{rows}}}"#),
             ResultLine {
-                value: Some(value), ..
+                value: Some(value),
+                error: None,
+                ..
             } => value.get().to_owned(),
-            // A `null` value is read as none, and gets no file.
-            ResultLine { .. } => return Ok(()),
+            // A `null` value is read as none. Like a failure, it gets no file.
+            ResultLine { .. } => {
+                if directory.was_in_use() {
+                    directory.set_aside(index, items.get(index)?);
+                }
+                return Ok(());
+            }
         };
         let item = items.get(index)?;
         let written = directory.write(index, item, &value, &mut downloads);
         if matches!(written, Err(WriteError::Unavailable(_))) {
-            directory.fail(index, item);
+            directory.set_aside(index, item);
         }
         written
     })?;
+    directory.stale.set_aside_unwritten();
     if end.status == "done" && renames.is_some() {
         directory.stale.find_leftovers("");
     }

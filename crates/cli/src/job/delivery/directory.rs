@@ -1,6 +1,6 @@
 //! Directory output: a file for each result, or a directory for one with several files.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
@@ -12,6 +12,7 @@ use shared::ids::Digest32;
 use shared::outputs::{Layout, NameTemplate, OutputFile, Piece, Placement};
 
 use super::downloads::{Downloads, Json, WriteError};
+use super::replace::{open_new, replace};
 use super::stale::StaleFiles;
 use super::{large_file, stamp};
 use crate::terminal::output;
@@ -71,7 +72,7 @@ impl Directory {
         let mut placed = self.place(index, &name, &value, downloads)?;
         if placed.files.is_empty() && !placed.is_directory {
             self.without_columns += 1;
-            self.fail(index, item);
+            self.set_aside(index, item);
         }
         if let Some(renames) = &self.renames {
             if renames.contains_key(&index) {
@@ -82,7 +83,7 @@ impl Directory {
             for OutputFile { path, pieces } in placed.files.iter().filter(|_| !placed.is_directory)
             {
                 let file = self.root.join(path);
-                if file.is_file() && stamp::is_foreign(&file) && !has_content(&file, pieces) {
+                if file.is_file() && !stamp::is_result(&file) && !has_content(&file, pieces) {
                     self.stale.keep_edited(path)?;
                 }
             }
@@ -113,6 +114,11 @@ impl Directory {
             let count = self.written.as_ref().map_or(0, |(count, _)| *count);
             self.written = Some((count + 1, file.path));
         }
+        if self.was_in_use() {
+            for name in self.possible_names(index, item) {
+                self.stale.suspect(name);
+            }
+        }
         Ok(())
     }
 
@@ -121,16 +127,21 @@ impl Directory {
         self.stale.are_possible()
     }
 
-    /// Keeps an earlier result of an item that has failed from passing for a new one.
-    pub(super) fn fail(&mut self, index: u64, item: &str) {
-        let name = self.name(index, item);
-        // Bytes, rows and other values get different names. A layout of their own leaves those free in this run.
-        for value in [r#"{"$bytes":""}"#, r#"{"$rows":[]}"#, "0"] {
-            let placed = Layout::new(self.template.clone(), false).place(index, &name, value);
-            for file in placed.unwrap_or_default().files {
-                self.stale.set_aside(&file.path);
-            }
+    /// Keeps an earlier result of an item that has none in this run from passing for a new one.
+    pub(super) fn set_aside(&mut self, index: u64, item: &str) {
+        for name in self.possible_names(index, item) {
+            self.stale.set_aside(&name);
         }
+    }
+
+    /// Returns the names that an item's result gets as bytes, as rows and as another value.
+    fn possible_names(&self, index: u64, item: &str) -> BTreeSet<String> {
+        let name = self.name(index, item);
+        // A layout of their own leaves the names free in this run.
+        let place = |value| Layout::new(self.template.clone(), false).place(index, &name, value);
+        let placed = [r#"{"$bytes":""}"#, r#"{"$rows":[]}"#, "0"].map(place);
+        let files = placed.into_iter().flatten().flat_map(|it| it.files);
+        files.map(|file| file.path).collect()
     }
 
     /// Prints the changed names, and where the results are.
@@ -217,9 +228,11 @@ impl Directory {
                     continue;
                 }
                 self.download(hash, &path, downloads)?;
-            } else if stamp::is_foreign(&path) || !has_content(&path, pieces) {
-                downloads.write(pieces, &mut File::create(&self.temporary)?)?;
-                fs::rename(&self.temporary, &path)?;
+            } else if !stamp::is_result(&path) || !has_content(&path, pieces) {
+                // A file that an error has left would pass on its content and its permissions.
+                let _ = fs::remove_file(&self.temporary);
+                downloads.write(pieces, &mut open_new(&self.temporary, &path)?)?;
+                replace(&self.temporary, &path)?;
             }
             stamp::apply(&path);
         }
@@ -258,13 +271,9 @@ impl Directory {
         downloads: &mut Downloads<'_>,
     ) -> Result<(), WriteError> {
         let partial = self.root.join(format!(".{hash}.part"));
-        let mut options = File::options();
-        let options = options.read(true).write(true).create(true).truncate(false);
-        let mut file = options.open(&partial)?;
-        file.try_lock()
-            .map_err(|_| io::Error::other("another command is writing it"))?;
+        let mut file = open_new(&partial, path)?;
         let saved = downloads.complete(hash, &mut file);
-        let saved = saved.and_then(|()| Ok(fs::rename(&partial, path)?));
+        let saved = saved.and_then(|()| Ok(replace(&partial, path)?));
         if saved.is_err() {
             let _ = fs::remove_file(partial);
         }
@@ -453,7 +462,7 @@ mod tests {
                     Some(value) => directory
                         .write(index, &item, value, &mut downloads)
                         .unwrap(),
-                    None => directory.fail(index, &item),
+                    None => directory.set_aside(index, &item),
                 }
             }
             let names = fs::read_dir(root.path()).unwrap();
@@ -479,6 +488,55 @@ mod tests {
         assert_eq!(run(&names.map(|name| (name, None))), expected);
         assert_eq!(fs::read(root.path().join("a.old")).unwrap(), b"mine");
         assert_eq!(run(&[("g", bytes), ("g", None)]), format!("{expected} g"));
+    }
+
+    #[test]
+    fn earlier_files_that_an_item_no_longer_has_are_renamed() {
+        let root = tempfile::tempdir().unwrap();
+        let client = sdk::Client::new("http://127.0.0.1:1".parse().unwrap(), "key");
+        let run = |results: &[(&str, &str)]| {
+            let mut directory = Directory::new(root.path(), None);
+            for (index, (name, value)) in (0..).zip(results) {
+                let item = serde_json::json!({"name": name}).to_string();
+                let written = directory.write(index, &item, value, &mut Downloads::new(&client));
+                written.unwrap();
+            }
+            directory.stale.set_aside_unwritten();
+        };
+        let bytes = r#"{"$bytes":"eA=="}"#;
+        let files = r#"{"$files":{"x":"1","y/z":"2"}}"#;
+        run(&[
+            ("a", "1"),
+            ("b", files),
+            ("c", bytes),
+            ("c.json", bytes),
+            ("other", bytes),
+        ]);
+        fs::write(root.path().join("b/mine"), "mine").unwrap();
+        for _ in 0..2 {
+            run(&[
+                ("a", bytes),
+                ("b", r#"{"$files":{"x":"3"}}"#),
+                ("c", bytes),
+                ("c.json", bytes),
+            ]);
+        }
+        let exists = |name: &str| root.path().join(name).exists();
+        for name in [
+            "a",
+            "a.json.old",
+            "b/x",
+            "b/y.old/z",
+            "b/mine",
+            "c",
+            "c.json",
+            "other",
+        ] {
+            assert!(exists(name), "{name}");
+        }
+        for name in ["a.json", "b/y", "b/y.old.old", "c.json.old"] {
+            assert!(!exists(name), "{name}");
+        }
     }
 
     #[test]

@@ -1,10 +1,11 @@
 //! A resumable `.part` file that is renamed to its destination when it is complete.
 
 use std::ffi::OsString;
-use std::fs::{self, File, TryLockError};
+use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, BufWriter, Read, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
 
+use super::replace::{open_new, replace};
 use crate::disk;
 
 /// The most bytes of one line that are held in memory.
@@ -23,17 +24,7 @@ impl PartialFile {
         let mut partial_path = OsString::from(destination);
         partial_path.push(format!(".{job}.part"));
         let partial_path = PathBuf::from(partial_path);
-        let mut options = File::options();
-        let file = options
-            .read(true)
-            .write(true)
-            .create(true)
-            .truncate(false)
-            .open(&partial_path)?;
-        file.try_lock().map_err(|error| match error {
-            TryLockError::WouldBlock => io::Error::other("another command is writing it"),
-            TryLockError::Error(error) => error,
-        })?;
+        let file = open_new(&partial_path, destination)?;
         Ok(Self {
             file: BufWriter::new(file),
             partial_path,
@@ -74,11 +65,11 @@ impl PartialFile {
         fs::remove_file(self.partial_path)
     }
 
-    /// Syncs the file and renames it to its destination.
+    /// Syncs the file, and replaces its destination with it.
     pub(crate) fn finish(self) -> io::Result<()> {
         let file = self.file.into_inner()?;
         disk::sync(&file)?;
-        fs::rename(self.partial_path, self.destination)
+        replace(&self.partial_path, &self.destination)
     }
 }
 

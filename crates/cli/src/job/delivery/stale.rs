@@ -1,13 +1,13 @@
 //! Files from an earlier run that this run has no result for, or that the user has edited.
 //!
-//! Results of items that now failed are renamed, so that they cannot pass for new ones. Nothing is deleted.
+//! Earlier results of this run's items are renamed, so that they cannot pass for new ones. Nothing is deleted.
 
 use std::collections::HashSet;
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use super::stamp;
+use super::{replace, stamp};
 use crate::terminal::output;
 
 const MAX_NAMED: usize = 10;
@@ -18,10 +18,12 @@ pub(super) struct StaleFiles {
     was_in_use: bool,
     /// The paths of this run's files and of their directories, in lower case where file systems ignore it.
     written: HashSet<String>,
-    renamed: Vec<String>,
-    kept: Vec<String>,
-    edited: Vec<String>,
-    leftovers: Vec<String>,
+    /// The names under which items that have a result may also have an earlier one.
+    suspects: Vec<String>,
+    renamed: Vec<PathBuf>,
+    kept: Vec<PathBuf>,
+    edited: Vec<PathBuf>,
+    leftovers: Vec<PathBuf>,
 }
 
 impl StaleFiles {
@@ -30,6 +32,7 @@ impl StaleFiles {
             root: root.to_owned(),
             was_in_use: fs::read_dir(root).is_ok_and(|mut entries| entries.next().is_some()),
             written: HashSet::new(),
+            suspects: Vec::new(),
             renamed: Vec::new(),
             kept: Vec::new(),
             edited: Vec::new(),
@@ -55,24 +58,39 @@ impl StaleFiles {
         if fs::symlink_metadata(&path).is_err() || !self.written.insert(key(name)) {
             return;
         }
-        match is_result(&path).then(|| self.rename(name)) {
+        match is_result(&path).then(|| replace::set_aside(&path)) {
             Some(Ok(free)) => self.renamed.push(free),
-            Some(Err(_)) | None => self.kept.push(name.to_owned()),
+            Some(Err(_)) | None => self.kept.push(path),
+        }
+    }
+
+    /// Notes a name for [`Self::set_aside_unwritten`], because a later item may still write it.
+    pub(super) fn suspect(&mut self, name: String) {
+        let path = self.root.join(&name);
+        if path.is_dir() || path.exists() && !self.written.contains(&key(&name)) {
+            self.suspects.push(name);
+        }
+    }
+
+    /// Renames the earlier results at or below the suspected names that this run has not written again.
+    pub(super) fn set_aside_unwritten(&mut self) {
+        while let Some(name) = self.suspects.pop() {
+            let path = self.root.join(&name);
+            if self.written.contains(&key(&name)) {
+                let entries = fs::read_dir(&path).ok().filter(|_| !path.is_symlink());
+                let entries = entries.into_iter().flatten().flatten();
+                let names = entries.map(|it| format!("{name}/{}", it.file_name().display()));
+                self.suspects
+                    .extend(names.filter(|it| !it.ends_with(".old")));
+            } else if is_result(&path) {
+                self.set_aside(&name);
+            }
         }
     }
 
     /// Moves an edited file out of the way of its item's result.
     pub(super) fn keep_edited(&mut self, name: &str) -> io::Result<()> {
-        self.rename(name).map(|free| self.edited.push(free))
-    }
-
-    fn rename(&self, name: &str) -> io::Result<String> {
-        let (mut free, mut number) = (format!("{name}.old"), 1);
-        while fs::symlink_metadata(self.root.join(&free)).is_ok() {
-            number += 1;
-            free = format!("{name}.{number}.old");
-        }
-        fs::rename(self.root.join(name), self.root.join(&free)).map(|()| free)
+        replace::set_aside(&self.root.join(name)).map(|free| self.edited.push(free))
     }
 
     /// Lists the earlier results that this run has not written. `prefix` is empty, or a directory with a final slash.
@@ -86,7 +104,7 @@ impl StaleFiles {
             let name = format!("{prefix}{}", entry.file_name().display());
             if !self.written.contains(&key(&name)) && is_result(&entry.path()) {
                 self.leftovers
-                    .extend(Some(name).filter(|it| !it.ends_with(".old")));
+                    .extend((!name.ends_with(".old")).then(|| entry.path()));
             } else if entry.file_type().is_ok_and(|it| it.is_dir()) {
                 self.find_leftovers(&format!("{name}/"));
             }
@@ -97,11 +115,11 @@ impl StaleFiles {
         for (names, text) in [
             (
                 &self.renamed,
-                "earlier results of items that now failed were renamed to",
+                "earlier results that this run has not produced were renamed to",
             ),
             (
                 &self.kept,
-                "these have the names of failed items' results, but are not from this run:",
+                "these are named after items without a result, and are not from this run:",
             ),
             (
                 &self.edited,
@@ -112,7 +130,7 @@ impl StaleFiles {
                 "these results of earlier runs are not among this run's:",
             ),
         ] {
-            let paths = names.iter().take(MAX_NAMED).map(|it| self.root.join(it));
+            let paths = names.iter().take(MAX_NAMED);
             let paths = Vec::from_iter(paths.map(|it| it.display().to_string())).join(", ");
             let more = match names.len() {
                 0 => continue,
@@ -134,7 +152,7 @@ fn key(name: &str) -> String {
 /// Returns whether `path` is an unedited result, or a directory that has such results and nothing else.
 fn is_result(path: &Path) -> bool {
     if !fs::symlink_metadata(path).is_ok_and(|it| it.is_dir()) {
-        return !stamp::is_foreign(path);
+        return stamp::is_result(path);
     }
     fs::read_dir(path).is_ok_and(|entries| {
         let mut entries = entries.peekable();

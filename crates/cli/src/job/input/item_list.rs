@@ -1,7 +1,6 @@
 //! Uploads for items that refer to files: the files themselves, and the list of items.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::thread;
@@ -13,7 +12,7 @@ use ureq::http::Method;
 
 use crate::connection::key_search::KeySearch;
 use crate::connection::upload::{FileError, Pieces, Uploader};
-use crate::job::delivery::Destination;
+use crate::job::delivery::{Destination, FileId};
 use crate::job::limits;
 use crate::terminal::failure::Failure;
 use crate::terminal::output;
@@ -28,8 +27,8 @@ pub(super) struct ItemList<'a> {
     pieces: Pieces<'a>,
     count: u64,
     destination: &'a Destination,
-    /// Canonical paths. Empty unless the results go to a directory that exists.
-    protected: BTreeSet<PathBuf>,
+    /// Empty unless the results go to a directory that exists.
+    protected: BTreeSet<FileId>,
 }
 
 impl<'a> ItemList<'a> {
@@ -46,9 +45,7 @@ impl<'a> ItemList<'a> {
             pieces: Pieces::new(Uploader::new(client, progress)),
             count: 0,
             destination,
-            protected: protected
-                .filter_map(|it| fs::canonicalize(it).ok())
-                .collect(),
+            protected: protected.filter_map(|it| FileId::of(it)).collect(),
         }
     }
 
@@ -56,7 +53,7 @@ impl<'a> ItemList<'a> {
     pub(super) fn push(&mut self, item: &str) -> Result<(), Failure> {
         if !self.protected.is_empty()
             && let Some(path) = self.destination.result_path(self.count, item)
-            && fs::canonicalize(&path).is_ok_and(|it| self.protected.contains(&it))
+            && FileId::of(&path).is_some_and(|it| self.protected.contains(&it))
         {
             return Err(Failure::usage(output::one_line(&format!(
                 "The result of item {} could replace the input {}; choose another --output or --output-name",
