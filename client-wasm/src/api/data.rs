@@ -44,16 +44,22 @@ pub(crate) async fn upload_file(
             from = to;
             progress((100.0 * from / size) as u64);
         }
-        let text = serde_json::to_string(&FilePieces { files });
+        let text = serde_json::to_string(&FilePieces {
+            files,
+            doubts: Vec::new(),
+        });
         Body {
             value: text.expect("strings always serialize").into(),
             kind: Some(PIECES_CONTENT_TYPE),
         }
     };
     let mut query = Vec::from_iter(options.iter().map(|(name, value)| (*name, value.as_str())));
-    if query.iter().all(|it| it.0 != "format") {
-        query.push(("format", format_of(&file.name())));
-    }
+    let name = file.name();
+    query.push(match name.ends_with('/') {
+        // A directory is uploaded as a list of its files.
+        true => ("format", "ndjson"),
+        false => ("name", &name),
+    });
     let path = format!("api/datasets{}", browser::query(&query));
     parse_response(&fetch_text(key.into(), &path, Some(body)).await?)
 }
@@ -150,21 +156,6 @@ pub(crate) async fn grid_axes(
         next = page.next;
     }
     Ok(Axis::all_of(&all))
-}
-
-/// Guesses the dataset format from a file name.
-fn format_of(name: &str) -> &'static str {
-    // A directory is uploaded as a list of its files.
-    if name.ends_with('/') {
-        return "ndjson";
-    }
-    match name.rsplit('.').next().unwrap_or_default() {
-        "csv" | "tsv" => "csv",
-        "ndjson" | "jsonl" => "ndjson",
-        "json" => "json",
-        "xlsx" => "xlsx",
-        _ => "auto",
-    }
 }
 
 /// Requests the per-item or per-shard results of a job in `format`.

@@ -89,7 +89,11 @@ fn reading_options(store: Store, fields: Fields) -> Element {
             "Encoding",
             "Such as windows-1252 or shift_jis.",
         ),
-        (Field::Header, "Header", "Its line, such as 1, or none."),
+        (
+            Field::Header,
+            "Header",
+            "Its line or lines, such as 1-2, or none.",
+        ),
         (Field::Delimiter, "Delimiter", "One character, or tab."),
         (Field::Sheet, "Sheet", "Its name in the workbook."),
         (
@@ -113,7 +117,7 @@ fn reading_options(store: Store, fields: Fields) -> Element {
             "Its key, such as data.rows.",
         ),
     ];
-    let choices: [(_, _, &[_]); 4] = [
+    let choices: [(_, _, &[_]); 5] = [
         (
             Field::Format,
             "Format",
@@ -134,11 +138,16 @@ fn reading_options(store: Store, fields: Fields) -> Element {
         ),
         (
             Field::Totals,
-            "Totals in the last row",
+            "Rows of totals",
+            &[("", "reject"), ("skip", "skip"), ("keep", "keep as items")],
+        ),
+        (
+            Field::Merged,
+            "Merged cells of a workbook",
             &[
                 ("", "reject"),
-                ("skip", "skip"),
-                ("keep", "keep as an item"),
+                ("fill", "repeat the value"),
+                ("empty", "leave the others empty"),
             ],
         ),
         (

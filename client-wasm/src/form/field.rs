@@ -93,8 +93,10 @@ pub enum Field {
     Types,
     /// `fill` to accept rows that omit their last cells.
     Ragged,
-    /// `skip` or `keep`, for a last row of totals.
+    /// `skip` or `keep`, for rows of totals.
     Totals,
+    /// The value of the cells that a merged cell covers.
+    Merged,
     /// The mark for missing values in a table.
     Missing,
     /// The key of the list in a JSON object.
@@ -169,7 +171,7 @@ pub fn is_starter(code: &str) -> bool {
 
 impl Field {
     /// All fields, in the order of their declaration.
-    pub const ALL: [Self; 60] = [
+    pub const ALL: [Self; 61] = [
         Self::Code,
         Self::Args,
         Self::TimeoutMs,
@@ -218,6 +220,7 @@ impl Field {
         Self::Types,
         Self::Ragged,
         Self::Totals,
+        Self::Merged,
         Self::Missing,
         Self::List,
         Self::Encoding,
@@ -233,10 +236,11 @@ impl Field {
     ];
 
     /// The options for reading a file. Their ids are their names in the API and in `cluster map`.
-    pub const READING: [Self; 12] = [
+    pub const READING: [Self; 13] = [
         Self::Types,
         Self::Ragged,
         Self::Totals,
+        Self::Merged,
         Self::Missing,
         Self::List,
         Self::Encoding,
@@ -314,6 +318,7 @@ impl Field {
             Self::Types => "types",
             Self::Ragged => "ragged",
             Self::Totals => "totals",
+            Self::Merged => "merged",
             Self::Missing => "missing",
             Self::List => "list",
             Self::Encoding => "encoding",
@@ -378,6 +383,7 @@ impl Field {
             | Self::Types
             | Self::Ragged
             | Self::Totals
+            | Self::Merged
             | Self::Missing
             | Self::List
             | Self::Encoding

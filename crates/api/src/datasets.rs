@@ -16,6 +16,19 @@ pub const PIECES_CONTENT_TYPE: &str = "application/vnd.cluster.files+json";
 pub struct FilePieces {
     /// The SHA-256 hash of each piece.
     pub files: Vec<String>,
+    /// Doubts about the tables from which the file's items were taken.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub doubts: Vec<Doubt>,
+}
+
+/// A reason why items may not have the values that their file meant. It stops the programs that it concerns.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+pub struct Doubt {
+    /// The column in doubt; `None` if the doubt concerns every program.
+    pub column: Option<String>,
+    /// The line, the cause, and the options that settle it.
+    pub message: String,
 }
 
 /// The format of an input file.
@@ -34,7 +47,7 @@ pub enum DataFormat {
     Csv,
     /// A sheet of a workbook.
     Xlsx,
-    /// One string per line.
+    /// One value per line.
     Lines,
     /// Apache Parquet; each row is an item.
     Parquet,
@@ -87,6 +100,9 @@ pub struct Column {
     /// The type of its values.
     #[serde(rename = "type")]
     pub kind: ColumnType,
+    /// Whether it has only empty cells, so that its type means nothing.
+    #[serde(default, rename = "empty", skip_serializing_if = "std::ops::Not::not")]
+    pub is_empty: bool,
 }
 
 /// A description of a file that was read. It is stored as JSON, so a new field needs a default.
@@ -115,6 +131,9 @@ pub struct DatasetSummary {
     pub sample: Vec<Box<RawValue>>,
     /// Warnings about how the file was read.
     pub notes: Vec<String>,
+    /// The warnings for which a program is refused.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub doubts: Vec<Doubt>,
 }
 
 /// A stored dataset: the response of `POST /api/datasets` and to `GET /api/datasets/<id>`, and a row of a
@@ -151,6 +170,9 @@ pub struct DatasetView {
     /// As in [`DatasetSummary`].
     #[serde(default)]
     pub notes: Vec<String>,
+    /// As in [`DatasetSummary`].
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub doubts: Vec<Doubt>,
     /// Creation time.
     pub created_at: IsoTime,
     /// Time at which the dataset is deleted if unused; `None` while a job that ran over it is kept.

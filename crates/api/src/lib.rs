@@ -64,7 +64,7 @@ pub use checked::{Checked, WrongResults};
 pub use command::{CommandFields, Stdin};
 pub use condition::{JobCondition, JobOutcome, WaitReason};
 pub use datasets::{
-    Column, ColumnType, DataFormat, DatasetItems, DatasetList, DatasetSummary, DatasetView,
+    Column, ColumnType, DataFormat, DatasetItems, DatasetList, DatasetSummary, DatasetView, Doubt,
     FilePieces, PIECES_CONTENT_TYPE,
 };
 pub use device::{DeviceContribution, DeviceHandicap, DeviceNaming, DeviceSummary, UnusedCores};

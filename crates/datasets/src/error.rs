@@ -2,7 +2,7 @@
 
 use std::io;
 
-use http_api::{ColumnType, DataFormat};
+use http_api::DataFormat;
 use parquet::errors::ParquetError;
 
 /// Maximum number of characters that a message quotes from the file.
@@ -16,7 +16,7 @@ pub enum DatasetError {
     Io(#[from] io::Error),
 
     #[error(
-        "Unknown option '{0}'; the options are format, types, header, delimiter, quote, comment, ragged, totals, missing, list, encoding and sheet."
+        "Unknown option '{0}'; the options are name, format, types, header, delimiter, quote, comment, ragged, totals, merged, missing, list, encoding and sheet."
     )]
     UnknownOption(String),
     #[error("{option} cannot be '{value}'; it must be {allowed}.")]
@@ -55,6 +55,14 @@ pub enum DatasetError {
     Grid {
         parameter: String,
         problem: &'static str,
+    },
+    #[error(
+        "The value {value:.40} of the grid's parameter '{parameter:.40}' {problem}; write a JSON list, which is taken as it is."
+    )]
+    GridValue {
+        parameter: String,
+        value: String,
+        problem: String,
     },
     #[error(
         "The grid has at least {count} items, which exceed the limit of {max} bytes; use fewer values, or count through them with units."
@@ -112,10 +120,21 @@ pub enum DatasetError {
         columns: usize,
     },
     #[error(
-        "Line {line} seems to have the totals of the rows above; set totals=skip to leave it out, or totals=keep if \
-         it is an item."
+        "There seem to be totals in {lines}, labelled '{label}'; set totals=skip to leave them out, or \
+         totals=keep if they are items."
     )]
-    Totals { line: u64 },
+    Totals { lines: String, label: String },
+    /// A row whose label suggests totals, and whose figures do not add up.
+    #[error(
+        "Line {line} may have totals or be an item, because it is labelled '{label}' but does not add up; set \
+         totals={if_totals} if it has totals, or totals={if_item} if it is an item."
+    )]
+    UnclearTotals {
+        line: u64,
+        label: String,
+        if_totals: String,
+        if_item: String,
+    },
     /// A first row that would be lost as a header or a title, although it looks like data.
     #[error(
         "Line {line} may be data rather than a header, because it looks like the rows below: '{near}'; set \
@@ -143,7 +162,7 @@ pub enum DatasetError {
         line: u64,
         column: String,
         value: String,
-        kind: ColumnType,
+        kind: &'static str,
     },
 
     /// A tab-separated file in which a quoted cell seems to have swallowed rows.

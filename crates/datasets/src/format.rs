@@ -1,4 +1,4 @@
-//! Format detection for text: table, JSON, NDJSON or lines.
+//! The format of a text, by the options, the file's name and its content: table, JSON, NDJSON or lines.
 
 use std::fs::File;
 
@@ -7,7 +7,7 @@ use http_api::DataFormat;
 
 use crate::error::DatasetError;
 use crate::json::{Layout, is_value};
-use crate::options::{Header, Options, Quoting};
+use crate::options::{Header, Options, Quoting, Totals};
 use crate::table::Dialect;
 use crate::text::Text;
 
@@ -63,10 +63,11 @@ pub(crate) fn of(
         .flatten()
         .copied()
         .collect();
-    if let (Some(key), DataFormat::Auto | DataFormat::Json) = (&options.list, options.format) {
+    let format = stated(options);
+    if let (Some(key), DataFormat::Auto | DataFormat::Json) = (&options.list, format) {
         return Ok(Form::JsonList(key.clone()));
     }
-    Ok(match options.format {
+    Ok(match format {
         DataFormat::Grid => Form::Grid,
         DataFormat::Csv => table(),
         DataFormat::Lines => Form::Lines,
@@ -85,8 +86,24 @@ pub(crate) fn of(
     })
 }
 
+/// Returns the format that the `format` option or the file's name states.
+pub(crate) fn stated(options: &Options) -> DataFormat {
+    let name = options.name.as_deref().unwrap_or_default().to_lowercase();
+    let name = name.trim_end_matches(".gz").trim_end_matches(".zst");
+    match name.rsplit_once('.').map_or("", |(_, extension)| extension) {
+        _ if options.format != DataFormat::Auto => options.format,
+        "csv" | "tsv" => DataFormat::Csv,
+        "ndjson" | "jsonl" => DataFormat::Ndjson,
+        "json" => DataFormat::Json,
+        "txt" | "log" if !has_table_options(options) && options.list.is_none() => DataFormat::Lines,
+        _ => DataFormat::Auto,
+    }
+}
+
 fn has_table_options(options: &Options) -> bool {
     options.delimiter.is_some()
+        || options.totals != Totals::Reject
+        || !options.missing.is_empty()
         || options.has_short_rows
         || options.quoting != Quoting::Auto
         || !options.types.is_empty()

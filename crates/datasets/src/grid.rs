@@ -6,13 +6,12 @@ mod values;
 
 use http_api::{Column, DataFormat, DatasetSummary};
 
-pub use list::{may_be_version, text_note, typed_value};
-
 use crate::error::{DatasetError, excerpt};
 use crate::items::Items;
 use crate::lines::Lines;
 use crate::string::write_text;
 use crate::text::Text;
+use list::Problem;
 use values::Values;
 
 const MAX_PARAMETERS: usize = 64;
@@ -76,6 +75,7 @@ pub(crate) fn read(
         summary.columns.push(Column {
             name: parameter.name,
             kind: parameter.values.kind(),
+            is_empty: false,
         });
         summary.notes.extend(parameter.note);
     }
@@ -112,7 +112,14 @@ fn parse(text: Text<'_>) -> Result<Vec<Parameter>, DatasetError> {
         let mut prefix = vec![if parameters.is_empty() { b'{' } else { b',' }];
         write_text(name.as_bytes(), &mut prefix);
         prefix.push(b':');
-        let (values, note) = Values::parse(name, values).map_err(invalid)?;
+        let (values, note) = Values::parse(name, values).map_err(|problem| match problem {
+            Problem::Syntax(problem) => invalid(problem),
+            Problem::Value(value, problem) => DatasetError::GridValue {
+                parameter: name.to_owned(),
+                value: value.to_owned(),
+                problem: problem.to_string(),
+            },
+        })?;
         parameters.push(Parameter {
             name: name.to_owned(),
             prefix,

@@ -48,8 +48,8 @@ pub(crate) struct Items<'s> {
     bytes: u64,
     sample: Vec<Box<RawValue>>,
     long_integer: Option<String>,
-    /// The number of NaN and infinite values that became `null`.
-    non_finite: u64,
+    /// The number of NaN values that became `null`.
+    nans: u64,
 }
 
 impl<'s> Items<'s> {
@@ -61,7 +61,7 @@ impl<'s> Items<'s> {
             bytes: 0,
             sample: Vec::new(),
             long_integer: None,
-            non_finite: 0,
+            nans: 0,
         }
     }
 
@@ -100,10 +100,9 @@ impl<'s> Items<'s> {
         Ok(())
     }
 
-    /// Records that `count` NaN or infinite values were replaced by `null`, so that the dataset's summary can tell the
-    /// user.
-    pub(crate) fn count_non_finite(&mut self, count: u64) {
-        self.non_finite += count;
+    /// Records that `count` NaN values were replaced by `null`, so that the dataset's summary can tell the user.
+    pub(crate) fn count_nans(&mut self, count: u64) {
+        self.nans += count;
     }
 
     pub(crate) fn too_large(&self, line: u64) -> DatasetError {
@@ -119,11 +118,8 @@ impl<'s> Items<'s> {
             return Err(DatasetError::Empty);
         }
         let mut notes = Vec::from_iter(self.long_integer);
-        if self.non_finite > 0 {
-            notes.push(format!(
-                "NaN and infinite values became null: {} in total",
-                self.non_finite
-            ));
+        if self.nans > 0 {
+            notes.push(format!("NaN values became null: {} in total", self.nans));
         }
         Ok(DatasetSummary {
             items: self.count,
@@ -135,6 +131,7 @@ impl<'s> Items<'s> {
             columns: Vec::new(),
             sample: self.sample,
             notes,
+            doubts: Vec::new(),
         })
     }
 }

@@ -1,7 +1,7 @@
 //! Streaming readers for NDJSON and JSON arrays.
 //!
 //! Values are validated but not parsed, so an item keeps the exact digits and field order of its file. The only change is
-//! that `NaN`, `Infinity` and `-Infinity`, which Python writes although JSON lacks them, become `null`.
+//! in `NaN` and `Infinity`, which Python writes although JSON lacks them.
 
 use std::fs::File;
 
@@ -13,6 +13,10 @@ use crate::error::{DatasetError, excerpt};
 use crate::items::Items;
 use crate::lines::Lines;
 use crate::text::Text;
+
+/// JSON has no word for an infinity, so it is written as a number that is too large for a double.
+pub(crate) const INFINITY: &str = "1e999";
+pub(crate) const NEGATIVE_INFINITY: &str = "-1e999";
 
 /// The arrangement of top-level JSON values in a file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -65,19 +69,25 @@ fn push(json: &[u8], line: u64, items: &mut Items<'_>) -> Result<(), DatasetErro
     }
     let (json, replaced) = replace_non_finite(json);
     check(&json, line)?;
-    items.count_non_finite(replaced);
+    items.count_nans(replaced);
     items.push(&json, line)
 }
 
-/// Replaces `NaN`, `Infinity` and `-Infinity` outside strings by `null`. Returns the text and the number of replacements.
+/// Replaces `NaN` outside strings by `null`, and infinities by their JSON. Returns the text and the number of NaNs.
 fn replace_non_finite(text: &[u8]) -> (Vec<u8>, u64) {
     let (mut json, mut replaced) = (Vec::with_capacity(text.len()), 0);
     let (mut is_in_string, mut is_escaped) = (false, false);
     let is_in_token = |byte: &u8| is_word(*byte) && !byte.is_ascii_whitespace();
     for token in text.chunk_by(|first, second| is_in_token(first) && is_in_token(second)) {
-        if !is_in_string && matches!(token, b"NaN" | b"Infinity" | b"-Infinity") {
-            json.extend_from_slice(b"null");
-            replaced += 1;
+        let replacement = match token {
+            b"NaN" => Some("null"),
+            b"Infinity" => Some(INFINITY),
+            b"-Infinity" => Some(NEGATIVE_INFINITY),
+            _ => None,
+        };
+        if let Some(replacement) = replacement.filter(|_| !is_in_string) {
+            json.extend_from_slice(replacement.as_bytes());
+            replaced += u64::from(token == b"NaN");
             continue;
         }
         for &byte in token {

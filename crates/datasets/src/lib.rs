@@ -1,6 +1,7 @@
 //! Dataset readers: turn a CSV, XLSX, Parquet, JSON, NDJSON or text file, optionally compressed, into JSON items.
 //!
-//! Nothing is guessed silently. A value that could be read in two ways stays text, and a note or an error says so.
+//! Nothing is guessed silently. A value that could be read in two ways stays text, and gets a doubt, for which the
+//! server refuses a program that may use it.
 //! Messages give advice after their last semicolon, and write options there as `name=value`, which the CLI
 //! rewrites as flags.
 
@@ -26,9 +27,9 @@ use std::fs::File;
 use http_api::{DataFormat, DatasetSummary};
 
 pub use error::DatasetError;
-pub use grid::{may_be_version, text_note, typed_value};
 pub use items::Sink;
-pub use options::{Header, Options, Quoting, Totals};
+pub use options::{CellType, Header, MergedCells, Options, Quoting, Totals};
+pub use table::{UnclearValue, text_note, typed_values};
 
 use content::Content;
 use items::Items;
@@ -39,6 +40,17 @@ use text::Text;
 ///
 /// On an error, `sink` may already have received items.
 pub fn read(
+    file: &File,
+    options: &Options,
+    sink: &mut dyn Sink,
+) -> Result<DatasetSummary, DatasetError> {
+    let mut summary = read_items(file, options, sink)?;
+    summary.doubts.extend_from_slice(&options.doubts);
+    table::limit_doubts(&mut summary.doubts);
+    Ok(summary)
+}
+
+fn read_items(
     file: &File,
     options: &Options,
     sink: &mut dyn Sink,
@@ -72,15 +84,7 @@ pub fn read(
             items.finish(DataFormat::Json)?
         }
         format::Form::Table(dialect) => table::read_text(file, encoding, dialect, options, items)?,
-        format::Form::Lines => {
-            lines::read(file, encoding, options.comment, &mut items)?;
-            let mut summary = items.finish(DataFormat::Lines)?;
-            let is_number = |json: &str| typed_value(json.trim_matches(['"', ' '])).is_number();
-            if summary.sample.iter().all(|it| is_number(it.get())) {
-                summary.notes.push("The lines look like numbers, but arrive as text; format=ndjson makes them numbers".into());
-            }
-            summary
-        }
+        format::Form::Lines => lines::read(file, encoding, options, items)?,
         format::Form::JsonLines => {
             json::read_lines(file, encoding, options.comment, &mut items).map_err(with_advice)?;
             items.finish(DataFormat::Ndjson)?
@@ -92,7 +96,7 @@ pub fn read(
         }
     };
     if (summary.items, summary.format) == (1, DataFormat::Ndjson)
-        && options.format != DataFormat::Ndjson
+        && format::stated(options) != DataFormat::Ndjson
         && let Some(key) = json_lists::longest(file, encoding)
     {
         summary.notes.push(format!("The file is one object, and so one item; list={key} makes that list's elements the items"));

@@ -3,11 +3,17 @@
 use std::fs::File;
 
 use encoding_rs::Encoding;
+use http_api::{DataFormat, DatasetSummary, Doubt};
 
-use crate::error::DatasetError;
+use crate::error::{DatasetError, excerpt};
 use crate::items::Items;
+use crate::options::Options;
 use crate::string::write_text;
+use crate::table::{infinity, is_clearly_missing, is_code, typed_number};
 use crate::text::Text;
+
+/// Number of lines that tell whether a text which has other lines is mostly numbers.
+const SAMPLE_LINES: u64 = 1000;
 
 /// A line reader that accepts LF, CRLF and CR.
 pub(crate) struct Lines<'f> {
@@ -73,22 +79,80 @@ impl<'f> Lines<'f> {
     }
 }
 
-/// Reads the `lines` format: each non-blank line becomes a string item, without trailing whitespace.
+/// Reads the `lines` format: each non-blank line becomes a string item, without trailing whitespace. Unless that format
+/// was requested, a text that has only numbers gives numbers, as a column would.
 pub(crate) fn read(
     file: &File,
     encoding: &'static Encoding,
-    comment: Option<u8>,
-    items: &mut Items<'_>,
-) -> Result<(), DatasetError> {
-    let mut lines = Lines::new(Text::open(file, encoding)?, items.max_bytes());
-    let mut json = Vec::new();
-    while let Some(line) = lines.next()? {
-        let text = line.text.trim_ascii_end();
-        if !text.is_empty() && text.first() != comment.as_ref() {
-            json.clear();
-            write_text(text, &mut json);
-            items.push(&json, line.number)?;
+    options: &Options,
+    mut items: Items<'_>,
+) -> Result<DatasetSummary, DatasetError> {
+    let each = |visit: &mut dyn FnMut(u64, &[u8]) -> Result<bool, DatasetError>| {
+        let mut lines = Lines::new(Text::open(file, encoding)?, options.max_item_bytes);
+        while let Some(line) = lines.next()? {
+            let text = line.text.trim_ascii_end();
+            if !text.is_empty()
+                && text.first() != options.comment.as_ref()
+                && !visit(line.number, text)?
+            {
+                break;
+            }
         }
+        Ok::<_, DatasetError>(())
+    };
+    let mut census = Census::default();
+    if options.format != DataFormat::Lines {
+        each(&mut |line, text| Ok(census.add(line, text.trim_ascii())))?;
     }
-    Ok(())
+    let has_numbers = census.numbers > 0 && census.others == 0;
+    let mut json = Vec::new();
+    each(&mut |line, text| {
+        json.clear();
+        match has_numbers.then(|| typed_number(text.trim_ascii())) {
+            Some(Some(number)) => json.extend(number),
+            Some(None) => json.extend(infinity(text).unwrap_or("null").bytes()),
+            None => write_text(text, &mut json),
+        }
+        items.push(&json, line).map(|()| true)
+    })?;
+    let mut summary = items.finish(DataFormat::Lines)?;
+    if let Some(doubt) = census.doubt() {
+        summary.notes.push(doubt.message.clone());
+        summary.doubts.push(doubt);
+    }
+    Ok(summary)
+}
+
+/// The counts of the lines that are numbers, and of those that are neither numbers nor missing values.
+#[derive(Default)]
+struct Census {
+    numbers: u64,
+    others: u64,
+    first_other: Option<(u64, String)>,
+    has_code: bool,
+}
+
+impl Census {
+    /// Returns whether further lines can matter.
+    fn add(&mut self, line: u64, text: &[u8]) -> bool {
+        if typed_number(text).is_some() {
+            self.numbers += 1;
+        } else if !is_clearly_missing(text) && infinity(text).is_none() {
+            self.others += 1;
+            self.has_code |= is_code(text);
+            (self.first_other).get_or_insert_with(|| (line, excerpt(text)));
+        }
+        self.others == 0 || self.numbers + self.others < SAMPLE_LINES
+    }
+
+    fn doubt(self) -> Option<Doubt> {
+        let (line, text) = self.first_other?;
+        (self.numbers > self.others && !self.has_code).then(|| Doubt {
+            column: None,
+            message: format!(
+                "Line {line} has '{text}', but most lines are numbers; correct it, set format=csv if it is the header \
+                 of a table, or format=lines if all lines are text"
+            ),
+        })
+    }
 }

@@ -1,18 +1,21 @@
 //! Reading options, parsed from a request's query.
 
-use std::str::FromStr;
-
 use encoding_rs::Encoding;
-use http_api::{ColumnType, DataFormat};
+use http_api::{DataFormat, Doubt};
 
 use crate::error::DatasetError;
+
+/// Each cell is compared with each mark for missing values.
+const MAX_MARKS: usize = 20;
 
 /// Options for reading a file. Unset ones are detected from the content.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Options {
     pub format: DataFormat,
+    /// The file's name, whose extension implies a format unless one is given.
+    pub name: Option<String>,
     /// Column types, as in `types=zip:text,price:number`. The other columns' types are inferred.
-    pub types: Vec<(String, ColumnType)>,
+    pub types: Vec<(String, CellType)>,
     pub header: Header,
     /// The cell separator, an ASCII character.
     pub delimiter: Option<char>,
@@ -27,14 +30,63 @@ pub struct Options {
     /// Whether rows may omit trailing empty cells (`ragged=fill`). Otherwise such a row may have been cut off.
     pub has_short_rows: bool,
     pub totals: Totals,
-    /// The text that marks a missing value in a table, which becomes null.
-    pub missing: Option<String>,
+    /// Without this, merged cells put their columns in doubt.
+    pub merged: Option<MergedCells>,
+    /// The texts that mark a missing value in a table, which becomes null.
+    pub missing: Vec<String>,
+    /// Doubts about the tables from which the file's items were taken.
+    pub doubts: Vec<Doubt>,
     /// The key of the list in a JSON object whose elements are the items, with dots between nested keys.
     pub list: Option<String>,
     /// Size limit of one item.
     pub max_item_bytes: usize,
     /// Size limit of a compressed file or of the pages of a Parquet file after decompression, and of a grid's items.
     pub max_decompressed_bytes: u64,
+}
+
+/// A requested way to read the cells of a column.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum CellType {
+    Text,
+    /// Numbers, with a decimal point where both marks are possible.
+    Number,
+    DecimalComma,
+    Boolean,
+    /// Dates that show the order of day and month.
+    Date,
+    DayFirst,
+    MonthFirst,
+}
+
+impl CellType {
+    const ALL: [Self; 7] = [
+        Self::Text,
+        Self::Number,
+        Self::DecimalComma,
+        Self::Boolean,
+        Self::Date,
+        Self::DayFirst,
+        Self::MonthFirst,
+    ];
+
+    pub(crate) const fn name(self) -> &'static str {
+        match self {
+            Self::Text => "text",
+            Self::Number => "number",
+            Self::DecimalComma => "decimal-comma",
+            Self::Boolean => "boolean",
+            Self::Date => "date",
+            Self::DayFirst => "day-first",
+            Self::MonthFirst => "month-first",
+        }
+    }
+}
+
+/// The value of the cells that a merged cell covers.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum MergedCells {
+    Fill,
+    Empty,
 }
 
 /// Whether `"` encloses cells.
@@ -49,14 +101,16 @@ pub enum Quoting {
     None,
 }
 
-/// The treatment of a last row that is labelled as totals.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+/// The treatment of the rows that are labelled as totals.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub enum Totals {
-    /// An error, because as an item it would double every sum, and without it an item could be lost.
+    /// An error, because as items they would double every sum, and without them an item could be lost.
     #[default]
     Reject,
     Skip,
     Keep,
+    /// Only those in these lines are left out.
+    Lines(Vec<u64>),
 }
 
 /// The location of a table's header row.
@@ -67,14 +121,15 @@ pub enum Header {
     Auto,
     /// No header: all rows are data.
     None,
-    /// This line, counted from 1. Lines above it are skipped.
-    Line(u64),
+    /// The names are in the line `first`, counted from 1, and the data follows the line `last`.
+    Lines { first: u64, last: u64 },
 }
 
 impl Default for Options {
     fn default() -> Self {
         Self {
             format: DataFormat::Auto,
+            name: None,
             types: Vec::new(),
             header: Header::Auto,
             delimiter: None,
@@ -84,7 +139,9 @@ impl Default for Options {
             comment: None,
             has_short_rows: false,
             totals: Totals::Reject,
-            missing: None,
+            merged: None,
+            missing: Vec::new(),
+            doubts: Vec::new(),
             list: None,
             max_item_bytes: 1024 * 1024,
             max_decompressed_bytes: 8 << 30,
@@ -102,10 +159,12 @@ impl Options {
             max_item_bytes,
             ..Self::default()
         };
+        let mut has_format = false;
         for (name, value) in pairs {
             match name {
-                "format" => options.format = choice("format", value, value)?,
-                "types" => options.types = types(value)?,
+                "format" => (options.format, has_format) = (format(value)?, true),
+                "name" => options.name = Some(value.to_owned()),
+                "types" => options.types.extend(types(value)?),
                 "header" => options.header = header(value)?,
                 "delimiter" => options.delimiter = Some(delimiter(value)?),
                 "sheet" => options.sheet = Some(value.to_owned()),
@@ -117,6 +176,7 @@ impl Options {
                 }
                 "ragged" => return Err(invalid_value("ragged", value, "fill or reject")),
                 "totals" => options.totals = totals(value)?,
+                "merged" => options.merged = Some(merged(value)?),
                 "missing" if value.trim().is_empty() => {
                     return Err(invalid_value(
                         "missing",
@@ -124,10 +184,16 @@ impl Options {
                         "a text such as *** or -999",
                     ));
                 }
-                "missing" => options.missing = Some(value.trim().to_owned()),
+                "missing" if options.missing.len() == MAX_MARKS => {
+                    return Err(invalid_value("missing", value, "one of at most 20 marks"));
+                }
+                "missing" => options.missing.push(value.trim().to_owned()),
                 "list" => options.list = Some(value.to_owned()),
                 _ => return Err(DatasetError::UnknownOption(name.to_owned())),
             }
+        }
+        if has_format {
+            options.name = None;
         }
         if options
             .comment
@@ -146,10 +212,11 @@ impl Options {
         if requested != Auto && requested != found && (is_binary(requested) || is_binary(found)) {
             return Err(DatasetError::WrongFormat { requested, found });
         }
-        let rules: [(_, _, &[DataFormat]); 11] = [
+        let rules: [(_, _, &[DataFormat]); 12] = [
             ("ragged", self.has_short_rows, &[Csv, Xlsx]),
             ("totals", self.totals != Totals::Reject, &[Csv, Xlsx]),
-            ("missing", self.missing.is_some(), &[Csv, Xlsx]),
+            ("merged", self.merged.is_some(), &[Xlsx]),
+            ("missing", !self.missing.is_empty(), &[Csv, Xlsx]),
             ("list", self.list.is_some(), &[Json]),
             ("types", !self.types.is_empty(), &[Csv, Xlsx]),
             ("header", self.header != Header::Auto, &[Csv, Xlsx]),
@@ -173,28 +240,30 @@ impl Options {
     }
 }
 
-/// Parses `text`, a part of the option's `value`.
-fn choice<T: FromStr<Err: std::fmt::Display>>(
-    option: &'static str,
-    value: &str,
-    text: &str,
-) -> Result<T, DatasetError> {
-    text.parse().map_err(|error: T::Err| {
+fn format(value: &str) -> Result<DataFormat, DatasetError> {
+    value.parse::<DataFormat>().map_err(|error| {
         let allowed = error.to_string();
         let allowed = allowed.strip_prefix("must be ").unwrap_or(&allowed);
-        invalid_value(option, value, allowed)
+        invalid_value("format", value, allowed)
     })
 }
 
 /// Parses comma-separated `name:type` pairs. Names may contain commas too.
-fn types(value: &str) -> Result<Vec<(String, ColumnType)>, DatasetError> {
+fn types(value: &str) -> Result<Vec<(String, CellType)>, DatasetError> {
+    let invalid = || {
+        let names = CellType::ALL.map(CellType::name).join(", ");
+        let allowed =
+            format!("a list like zip:text,price:number, in which a type is one of: {names}");
+        invalid_value("types", value, &allowed)
+    };
     let mut types = Vec::new();
     let mut name = String::new();
     for part in value.split(',') {
         match part.rsplit_once(':') {
             Some((end, kind)) => {
                 name.push_str(end);
-                types.push((std::mem::take(&mut name), choice("types", value, kind)?));
+                let kind = CellType::ALL.into_iter().find(|it| it.name() == kind);
+                types.push((std::mem::take(&mut name), kind.ok_or_else(invalid)?));
             }
             None => {
                 name.push_str(part);
@@ -203,9 +272,7 @@ fn types(value: &str) -> Result<Vec<(String, ColumnType)>, DatasetError> {
         }
     }
     if !name.is_empty() {
-        let allowed =
-            "a list like zip:text,price:number, of the types text, number, boolean and date";
-        return Err(invalid_value("types", value, allowed));
+        return Err(invalid());
     }
     Ok(types)
 }
@@ -214,14 +281,19 @@ fn header(value: &str) -> Result<Header, DatasetError> {
     match value {
         "auto" => Ok(Header::Auto),
         "none" => Ok(Header::None),
-        _ => match value.parse() {
-            Ok(line) if line > 0 => Ok(Header::Line(line)),
-            _ => Err(invalid_value(
-                "header",
-                value,
-                "'none', or the number of the line that has the names",
-            )),
-        },
+        _ => {
+            let (first, last) = value.split_once('-').unwrap_or((value, value));
+            match (first.parse(), last.parse()) {
+                (Ok(first), Ok(last)) if 0 < first && first <= last => {
+                    Ok(Header::Lines { first, last })
+                }
+                _ => Err(invalid_value(
+                    "header",
+                    value,
+                    "'none', the number of the line that has the names, or lines like 1-2 if units follow the names",
+                )),
+            }
+        }
     }
 }
 
@@ -262,7 +334,19 @@ fn totals(value: &str) -> Result<Totals, DatasetError> {
         "reject" => Ok(Totals::Reject),
         "skip" => Ok(Totals::Skip),
         "keep" => Ok(Totals::Keep),
-        _ => Err(invalid_value("totals", value, "one of: reject, skip, keep")),
+        _ => {
+            let lines: Result<_, _> = value.split(',').map(|it| it.trim().parse()).collect();
+            let allowed = "reject, skip, keep, or the lines to leave out, like 5,9";
+            (lines.map(Totals::Lines)).map_err(|_| invalid_value("totals", value, allowed))
+        }
+    }
+}
+
+fn merged(value: &str) -> Result<MergedCells, DatasetError> {
+    match value {
+        "fill" => Ok(MergedCells::Fill),
+        "empty" => Ok(MergedCells::Empty),
+        _ => Err(invalid_value("merged", value, "fill or empty")),
     }
 }
 
@@ -304,11 +388,11 @@ mod tests {
         let expected = Options {
             format: DataFormat::Csv,
             types: vec![
-                ("zip".into(), ColumnType::Text),
-                ("price, net".into(), ColumnType::Number),
-                ("a:b".into(), ColumnType::Date),
+                ("zip".into(), CellType::Text),
+                ("price, net".into(), CellType::Number),
+                ("a:b".into(), CellType::Date),
             ],
-            header: Header::Line(3),
+            header: Header::Lines { first: 3, last: 3 },
             delimiter: Some('\t'),
             sheet: None,
             max_item_bytes: 99,
@@ -323,7 +407,7 @@ mod tests {
             (
                 "fromat",
                 "csv",
-                "format, types, header, delimiter, quote, comment, ragged, totals, missing, list, encoding and sheet",
+                "format, types, header, delimiter, quote, comment, ragged, totals, merged, missing, list, encoding and sheet",
             ),
             ("format", "excel", "one of: auto, ndjson"),
             ("types", "zip:int", "one of: text, number"),

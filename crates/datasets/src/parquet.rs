@@ -62,7 +62,7 @@ fn read_rows(
             items.push(&json, row)?;
             budget.end_row();
         }
-        items.count_non_finite(columns.iter().map(|column| column.non_finite).sum());
+        items.count_nans(columns.iter().map(|column| column.nans).sum());
     }
     let mut summary = items.finish(DataFormat::Parquet)?;
     // `ColumnType` cannot describe nested or binary values.

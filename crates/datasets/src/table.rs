@@ -8,7 +8,10 @@ mod classify;
 mod column;
 mod date;
 mod dialect;
+mod doubts;
 mod header;
+mod inference;
+mod merged;
 mod missing;
 mod number;
 mod record;
@@ -16,21 +19,31 @@ mod row;
 mod shape;
 mod text;
 mod totals;
+mod typed;
 mod workbook;
 
+use std::collections::BTreeMap;
 use std::fs::File;
 
+use calamine::Dimensions;
 use encoding_rs::Encoding;
-use http_api::{Column as ColumnView, ColumnType, DataFormat, DatasetSummary};
+use http_api::{Column as ColumnView, DataFormat, DatasetSummary, Doubt};
 
+pub(crate) use classify::{infinity, is_clearly_missing, is_code};
 pub(crate) use dialect::Dialect;
+pub(crate) use doubts::limit as limit_doubts;
+pub(crate) use typed::typed_number;
+pub use typed::{UnclearValue, text_note, typed_values};
 
 use crate::error::{DatasetError, counted, excerpt};
 use crate::items::Items;
-use crate::options::{Header, Options, Totals};
+use crate::options::{CellType, Header, MergedCells, Options, Totals};
 use crate::string::write_text;
-use column::{Column, Inference, Notation};
+use column::Column;
+use doubts::FirstRow;
 use header::{HEAD_BYTES, HEAD_ROWS, Layout, OwnedRow};
+use inference::{Inference, Notation};
+use merged::Merged;
 use missing::Blanked;
 use row::{Row, Source};
 
@@ -57,7 +70,7 @@ pub(crate) fn read_text(
         joined: None,
         trailing: 0,
     };
-    let mut summary = read(&mut table, options, items, DataFormat::Csv)?;
+    let mut summary = read(&mut table, &[], options, items, DataFormat::Csv)?;
     if let Some((line, last)) = table.joined {
         summary.notes.push(format!(
             "Lines {line} to {last} are one row, because a quote joins them; set quote=none if they are separate rows"
@@ -80,7 +93,8 @@ pub(crate) fn read_workbook(
 ) -> Result<DatasetSummary, DatasetError> {
     let mut workbook = workbook::Workbook::open(file, items.max_bytes())?;
     let (mut sheet, note) = workbook.sheet(options.sheet.as_deref())?;
-    let mut summary = read(&mut sheet, options, items, DataFormat::Xlsx)?;
+    let merged = sheet.merged_ranges()?;
+    let mut summary = read(&mut sheet, &merged, options, items, DataFormat::Xlsx)?;
     if let Some(line) = sheet.rounded {
         summary.notes.push(format!(
             "Line {line} has a number of more than 15 digits, which workbooks round; store such numbers as text"
@@ -93,30 +107,24 @@ pub(crate) fn read_workbook(
 
 fn read(
     table: &mut dyn Source,
+    merged: &[Dimensions],
     options: &Options,
     items: Items<'_>,
     format: DataFormat,
 ) -> Result<DatasetSummary, DatasetError> {
-    let Some(mark) = &options.missing else {
-        return read_rows(table, options, items, format);
-    };
-    let mut table = Blanked::new(table, mark);
-    let mut summary = read_rows(&mut table, options, items, format)?;
-    if !table.has_found_mark {
-        let mark = excerpt(mark.as_bytes());
-        summary.notes.push(format!(
-            "No cell is '{mark}', which was given as the mark for missing values"
-        ));
+    if options.missing.is_empty() {
+        return read_rows(table, merged, options, items, format);
     }
+    let mut table = Blanked::new(table, &options.missing);
+    let mut summary = read_rows(&mut table, merged, options, items, format)?;
+    summary.notes.extend(table.unused_marks().map(|mark| {
+        let mark = excerpt(mark.as_bytes());
+        format!("No cell is '{mark}', which was given as the mark for missing values")
+    }));
     Ok(summary)
 }
 
-fn read_rows(
-    table: &mut dyn Source,
-    options: &Options,
-    mut items: Items<'_>,
-    format: DataFormat,
-) -> Result<DatasetSummary, DatasetError> {
+fn find_header(table: &mut dyn Source, requested: Header) -> Result<Layout, DatasetError> {
     let mut head = Vec::with_capacity(HEAD_ROWS);
     let (mut head_bytes, mut follows_empty_row) = (0, false);
     table.each(&mut |row| {
@@ -136,16 +144,45 @@ fn read_rows(
     if head.is_empty() {
         return Err(DatasetError::Empty);
     }
-    let mut layout = header::find(&head, options.header, table.has_short_rows())?;
-    drop(head);
+    header::find(&head, requested, table.has_short_rows())
+}
+
+fn read_rows(
+    table: &mut dyn Source,
+    merged: &[Dimensions],
+    options: &Options,
+    mut items: Items<'_>,
+    format: DataFormat,
+) -> Result<DatasetSummary, DatasetError> {
+    let mut layout = find_header(table, options.header)?;
     let mut notes = std::mem::take(&mut layout.notes);
-    let end = match options.totals {
-        Totals::Skip => totals::last_line(table)?,
-        Totals::Reject | Totals::Keep => None,
+    // By default, `infer` searches for totals only if it meets a label, which saves most tables a pass.
+    let skipped = match options.totals {
+        Totals::Reject => Vec::new(),
+        _ => totals::lines_to_skip(table, layout.last_line, &options.totals)?,
     };
-    notes.extend(end.map(|line| format!("The totals in line {line} were left out")));
-    let table = &mut totals::Before { table, end };
-    let columns = infer(table, &layout, options, &mut notes)?;
+    if !skipped.is_empty() {
+        let lines = totals::listed(&skipped);
+        notes.push(format!("The totals in {lines} were left out"));
+    }
+    let in_header = merged.partition_point(|it| u64::from(it.start.0) < layout.last_line);
+    let table = &mut Merged {
+        table: &mut totals::Without {
+            table,
+            lines: &skipped,
+        },
+        ranges: &merged[in_header..],
+        width: layout.names.len(),
+        fills: options.merged == Some(MergedCells::Fill),
+        max_bytes: items.max_bytes(),
+        covered: BTreeMap::new(),
+    };
+    let (columns, mut doubts) = infer(table, &layout, options, &mut notes)?;
+    if options.merged.is_none() {
+        doubts.extend(table.covered.iter().filter_map(|(at, line)| {
+            Some(doubts::about_merged(&columns[*at].as_ref()?.name, *line))
+        }));
+    }
     let blank = write(table, &layout, &columns, &mut items)?;
     if blank > 0 && options.header != Header::None {
         let rows = counted(blank, "empty row");
@@ -163,9 +200,12 @@ fn read_rows(
     let mut summary = items.finish(format)?;
     let view = |column: Column| ColumnView {
         kind: column.kind(),
+        is_empty: column.is_empty,
         name: column.name,
     };
     summary.columns = columns.into_iter().flatten().map(view).collect();
+    notes.splice(0..0, doubts.iter().map(|it| it.message.clone()));
+    summary.doubts = doubts;
     if notes.len() > MAX_NOTES {
         let more = notes.len() - MAX_NOTES;
         notes.truncate(MAX_NOTES);
@@ -181,7 +221,7 @@ fn infer(
     layout: &Layout,
     options: &Options,
     notes: &mut Vec<String>,
-) -> Result<Vec<Option<Column>>, DatasetError> {
+) -> Result<(Vec<Option<Column>>, Vec<Doubt>), DatasetError> {
     let requested = |name: &String| {
         let mut types = options.types.iter();
         types
@@ -192,7 +232,7 @@ fn infer(
     let mut columns: Vec<Inference> = layout.names.iter().map(infer).collect();
     check_types(&options.types, layout)?;
     let has_short_rows = table.has_short_rows();
-    let mut total = None;
+    let (mut has_label, mut first_row) = (false, None);
     table.each(&mut |row| {
         if row.line <= layout.last_line {
             return Ok(true);
@@ -204,33 +244,39 @@ fn infer(
                 column.add(text, cell.kind, row.line)?;
             }
         }
-        total = totals::is_in(row).then_some(row.line);
+        has_label = has_label || totals::has_label(row);
+        first_row.get_or_insert_with(|| FirstRow::of(row));
         Ok(true)
     })?;
-    if let Some(line) = total.filter(|_| options.totals == Totals::Reject) {
-        return Err(DatasetError::Totals { line });
+    if has_label && options.totals == Totals::Reject {
+        totals::lines_to_skip(table, layout.last_line, &options.totals)?;
     }
     let notation = Notation::of(table.delimiter(), &columns);
     let has_names = layout.is_unnamed.contains(&false);
     let columns = columns.into_iter().zip(&layout.is_unnamed).zip(1..);
     let columns = columns.map(|((column, is_unnamed), number)| {
         if *is_unnamed && column.is_empty() {
-            return Ok(None);
+            return None;
         }
-        let column = column.finish(notation, notes)?;
+        let (column, doubt) = column.finish(notation, notes);
         if *is_unnamed && has_names {
             notes.push(format!(
                 "Column {number} has no name, and became '{}'",
                 column.name
             ));
         }
-        Ok(Some(column))
+        Some((column, doubt))
     });
-    columns.collect()
+    let columns = Vec::from_iter(columns);
+    let doubtful = (columns.iter().flatten())
+        .filter_map(|(column, doubt)| Some((&column.name, doubt.as_ref()?)));
+    let doubts = doubts::of_columns(doubtful, layout.header_line.zip(first_row));
+    let columns = columns.into_iter().map(|it| it.map(|(column, _)| column));
+    Ok((columns.collect(), doubts))
 }
 
 /// Rejects a `types` option that names an unknown column.
-fn check_types(types: &[(String, ColumnType)], layout: &Layout) -> Result<(), DatasetError> {
+fn check_types(types: &[(String, CellType)], layout: &Layout) -> Result<(), DatasetError> {
     let mut unknown = types
         .iter()
         .filter(|(name, _)| !layout.names.contains(name));

@@ -64,15 +64,15 @@ const ITEMS: [&str; 3] = [
 ];
 
 #[test]
-fn non_finite_numbers_in_json_become_null_with_a_note() {
+fn nan_in_json_becomes_null_with_a_note_and_infinity_is_kept() {
     for (file, expected, count) in [
         (
             "{\"a\": NaN, \"b\": [Infinity, -Infinity]}\n{\"a\": 1}\n",
-            &[r#"{"a": null, "b": [null, null]}"#, r#"{"a": 1}"#][..],
-            3,
+            &[r#"{"a": null, "b": [1e999, -1e999]}"#, r#"{"a": 1}"#][..],
+            1,
         ),
         ("[NaN, 1]\n[2,\tNaN]\n", &["[null, 1]", "[2,\tnull]"], 2),
-        ("[NaN, {\"a\": Infinity}]", &["null", r#"{"a":null}"#], 2),
+        ("[NaN, {\"a\": Infinity}]", &["null", r#"{"a":1e999}"#], 1),
         (
             "{\n \"a\": NaN\n}\n{\n \"a\": 1\n}",
             &[r#"{"a":null}"#, r#"{"a":1}"#],
@@ -87,11 +87,11 @@ fn non_finite_numbers_in_json_become_null_with_a_note() {
         assert_eq!(items(file), expected, "{file}");
         assert_eq!(
             diagnostics(file, &[]),
-            format!("NaN and infinite values became null: {count} in total")
+            format!("NaN values became null: {count} in total")
         );
     }
     let scalars = read("NaN\n1.5\n-Infinity\n", &[("format", "ndjson")]);
-    assert_eq!(scalars.unwrap().0, ["null", "1.5", "null"]);
+    assert_eq!(scalars.unwrap().0, ["null", "1.5", "-1e999"]);
 }
 
 fn encoded(text: &str, encoding: &'static Encoding) -> Vec<u8> {
@@ -211,6 +211,11 @@ fn column_is_typed_only_if_lossless_and_unambiguous() {
     for (cells, values) in [
         ("1 2.50 -3", "1 2.50 -3"),
         ("1 −2.5", "1 -2.5"),
+        ("+20 -3 1. None", "20 -3 1 null"),
+        (
+            "+4915112345678 +33612345678",
+            r#""+4915112345678" "+33612345678""#,
+        ),
         ("1 01234", r#""1" "01234""#),
         ("5 12345678901234567", r#""5" "12345678901234567""#),
         ("5 1e999", r#""5" "1e999""#),
@@ -230,13 +235,13 @@ fn column_is_typed_only_if_lossless_and_unambiguous() {
 #[test]
 fn ambiguous_input_gets_a_note() {
     for (file, query, part) in [
-        ("a;b\n1;1.234\n2;2.500\n", &[][..], "'1.234' in line 2"),
+        ("a;b\n1;1.234\n2;2.500\n", &[][..], "Line 2 has '1.234'"),
         (
             "a;b\n1;01/02/2026\n",
             &[],
-            "'01/02/2026' in line 2 begins with a day or with a month",
+            "'01/02/2026' in column 'b', which may begin with the day",
         ),
-        ("a,b\n1,2\n3,tbd\n4,5\n", &[], "line 3 has 'tbd'"),
+        ("a,b\n1,2\n3,tbd\n4,5\n", &[], "Line 3 has 'tbd'"),
         (
             "a,b\n1,2\n3,n/a\n",
             &[("types", "b:number")],
@@ -250,7 +255,7 @@ fn ambiguous_input_gets_a_note() {
         (
             "a,b\nx,5 kg\ny,12 kg\n",
             &[],
-            "more than a number in cells such as '5 kg'",
+            "'5 kg' in column 'b', which is a number with a unit",
         ),
         (
             "a,,c\n1,2,3\n",
@@ -416,20 +421,21 @@ proptest! {
     }
 }
 
-/// Builds a workbook from sheet names and their rows as XML.
+/// Builds a workbook from sheet names and their rows as XML, which `<mergeCells>` may follow.
 fn workbook(sheets: &[(&str, &str)]) -> Vec<u8> {
     const RELATION: &str = "http://schemas.openxmlformats.org/officeDocument/2006/relationships";
     let mut names = String::new();
     let mut relations = String::new();
     let mut parts = Vec::new();
     for (number, (name, rows)) in (1..).zip(sheets) {
+        let (rows, merged) = rows.split_at(rows.find("<mergeCells").unwrap_or(rows.len()));
         names += &format!(r#"<sheet name="{name}" sheetId="{number}" r:id="r{number}"/>"#);
         relations += &format!(
             r#"<Relationship Id="r{number}" Type="{RELATION}/worksheet" Target="worksheets/sheet{number}.xml"/>"#
         );
         parts.push((
             format!("xl/worksheets/sheet{number}.xml"),
-            format!("<worksheet><sheetData>{rows}</sheetData></worksheet>"),
+            format!("<worksheet><sheetData>{rows}</sheetData>{merged}</worksheet>"),
         ));
     }
     parts.push((
@@ -517,7 +523,7 @@ fn row_of_totals_needs_a_choice() {
     let file = "id,n\n1,10\n2,20\nTotal:,30\n";
     let error = read(file, &[]).unwrap_err().to_string();
     assert!(
-        error.contains("Line 4 ") && error.contains("totals=skip"),
+        error.contains("line 4,") && error.contains("totals=skip"),
         "{error}"
     );
     let skipped = |file| read(file, &[("totals", "skip")]).unwrap().0.concat();
@@ -563,7 +569,7 @@ fn sheet_probing_is_capped_but_includes_requested_sheet() {
 }
 
 #[test]
-fn overflowing_workbook_number_becomes_text() {
+fn overflowing_workbook_number_is_infinite() {
     let row = |n: u32, value: &str| {
         format!(
             r#"<row r="{n}"><c r="A{n}" t="inlineStr"><is><t>a</t></is></c><c r="B{n}"><v>{value}</v></c></row>"#
@@ -573,7 +579,7 @@ fn overflowing_workbook_number_becomes_text() {
     let items = read(workbook(&[("S", &sheet)]), &[("header", "none")])
         .unwrap()
         .0;
-    assert!(items[1].contains("\"inf\""), "{items:?}");
+    assert!(items[1].contains(":1e999"), "{items:?}");
 }
 
 #[test]
@@ -756,7 +762,7 @@ fn parquet_values_keep_their_meaning() {
             "text number number number number boolean date date"
         );
         let notes = [
-            "NaN and infinite values became null: 1 in total",
+            "NaN values became null: 1 in total",
             "Column 'at' has INT96 timestamps without a time zone, which JavaScript reads as local times; append Z if they are UTC",
         ];
         assert_eq!(summary.notes, notes[..=usize::from(name == "gzip-int96")]);
@@ -769,7 +775,7 @@ fn parquet_values_keep_their_meaning() {
             r#"{"matrix":null,"people":null,"map":null,"blob":null,"id":null,"utc":null,"time":null}"#,
         ]
     );
-    assert_eq!(items(fixture("half")), [r#"{"x":1.5}"#, r#"{"x":null}"#]);
+    assert_eq!(items(fixture("half")), [r#"{"x":1.5}"#, r#"{"x":1e999}"#]);
     assert_eq!(items(fixture("nested-v1")), items(fixture("nested")));
     assert_eq!(items("PAR1,PAR2\n1,2\n"), [r#"{"PAR1":1,"PAR2":2}"#]);
 }
@@ -903,6 +909,10 @@ fn grid_counts_in_exact_decimals_and_varies_its_last_parameter_fastest() {
         ("0.5,0.10,0.05", "0.5 0.10 0.05"),
         ("0.10,0.5", "0.10 0.5"),
         ("[3.10,3.11]", "3.10 3.11"),
+        ("1.25,1.50,1.75", "1.25 1.50 1.75"),
+        ("3.10,3.11", "3.10 3.11"),
+        ("+5,1.,nan,inf", "5 1 null 1e999"),
+        ("l1,inf", r#""l1" "inf""#),
         ("3.9,3.10", r#""3.9" "3.10""#),
         ("3.10,2.7,3.1", r#""3.10" "2.7" "3.1""#),
         (".5,-.25,None,NA", "0.5 -0.25 null null"),
@@ -938,9 +948,8 @@ fn invalid_grid_is_refused_before_any_item_is_generated() {
         ("x=1\nx=2", "repeats a name"),
         ("x=", "an empty value"),
         ("x=[]", "no values"),
-        ("x=3.10,3.11", "a final zero"),
-        ("x=1.20", "a final zero"),
-        ("x=0.5,0.10", "a final zero"),
+        ("x=01/02/2026", "with the day or with the month"),
+        ("x=1,0.12345678901234567890123", "more digits"),
         ("x", "NAME=VALUES"),
         ("x=0...5", "no valid range"),
         ("x=0..1..0,5", "no valid range"),
@@ -970,11 +979,11 @@ fn placeholders_are_missing_values_among_numbers_but_not_among_text() {
 }
 
 #[test]
-fn non_finite_cells_leave_a_column_of_numbers() {
+fn nan_and_infinite_cells_leave_a_column_of_numbers() {
     let file = "x,word\n1.5,inf\nNaN,Nan\n-inf,sup\nInfinity,max\n";
-    let expected = r#"{"x":1.5,"word":"inf"}{"x":null,"word":"Nan"}{"x":null,"word":"sup"}{"x":null,"word":"max"}"#;
+    let expected = r#"{"x":1.5,"word":"inf"}{"x":null,"word":"Nan"}{"x":-1e999,"word":"sup"}{"x":1e999,"word":"max"}"#;
     assert_eq!(items(file).concat(), expected);
-    assert!(diagnostics(file, &[]).contains("'x' has 3 cells without a value"));
+    assert!(diagnostics(file, &[]).contains("'x' has 1 cell without a value"));
     assert_eq!(
         items("day,n\n2026-01-31,1\ninfinity,2\n")[1],
         r#"{"day":"infinity","n":2}"#
@@ -1120,8 +1129,7 @@ fn list_inside_an_object_is_read_with_the_option_that_the_message_names() {
 
 #[test]
 fn numbers_that_arrive_as_text_get_a_note() {
-    assert!(diagnostics("1\n2.5\n", &[]).contains("format=ndjson"));
-    for value in ["+5", "1_000", "inf", "7-9"] {
+    for value in ["1_000", "007", "7-9"] {
         let said = diagnostics(format!("x=1,{value}"), GRID);
         assert!(
             said.contains(&format!("{value} of x arrives as text")),
@@ -1144,3 +1152,20 @@ fn numbers_that_arrive_as_text_get_a_note() {
     }
     assert_eq!(diagnostics("1\ntwo\n", &[]), "");
 }
+
+#[test]
+fn name_of_a_file_implies_its_format() {
+    let format = |query: &[_]| read("Smith, John\nMiller, Ann\n", query).unwrap().1.format;
+    assert_eq!(format(&[]), DataFormat::Csv);
+    assert_eq!(format(&[("name", "Names.TXT.gz")]), DataFormat::Lines);
+    for option in [("format", "auto"), ("format", "csv"), ("header", "none")] {
+        assert_eq!(format(&[option, ("name", "a.txt")]), DataFormat::Csv);
+    }
+    assert_eq!(
+        read("fruit\npear\n", &[("name", "a.csv")]).unwrap().0,
+        [r#"{"fruit":"pear"}"#]
+    );
+}
+
+#[path = "files/doubts.rs"]
+mod doubts;

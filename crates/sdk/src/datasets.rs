@@ -3,7 +3,7 @@
 use std::io::Cursor;
 use std::time::Duration;
 
-use http_api::{DataFormat, DatasetItems, DatasetView, FilePieces, PIECES_CONTENT_TYPE};
+use http_api::{DataFormat, DatasetItems, DatasetView, Doubt, FilePieces, PIECES_CONTENT_TYPE};
 use shared::ids::Digest32;
 use ureq::http::Method;
 
@@ -18,9 +18,11 @@ const READ_LIMIT: Duration = Duration::from_secs(3600);
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ReadOptions {
     pub format: Option<DataFormat>,
+    /// The file's name, from which the server takes the format.
+    pub name: Option<String>,
     /// Column types, such as `zip:text,price:number`.
     pub types: Option<String>,
-    /// The line number of a table's header, or `none`.
+    /// The line or lines of a table's header, or `none`.
     pub header: Option<String>,
     /// The cell separator: a character, or `tab`.
     pub delimiter: Option<String>,
@@ -34,19 +36,26 @@ pub struct ReadOptions {
     pub comment: Option<String>,
     /// `fill` or `reject`.
     pub ragged: Option<String>,
-    /// `reject`, `skip` or `keep`.
+    /// `reject`, `skip`, `keep`, or the lines to leave out.
     pub totals: Option<String>,
-    /// The text that marks a missing value.
-    pub missing: Option<String>,
+    /// `fill` or `empty`.
+    pub merged: Option<String>,
+    /// The texts that mark a missing value.
+    pub missing: Vec<String>,
     /// The key of a list in a JSON object.
     pub list: Option<String>,
+    /// Doubts about the tables from which the file's items were taken.
+    pub doubts: Vec<Doubt>,
 }
 
 impl ReadOptions {
-    fn query(&self) -> String {
+    /// Returns the names and values of the query parameters.
+    #[must_use]
+    pub fn parameters(&self) -> Vec<(&'static str, String)> {
         let format = self.format.map(|format| format.to_string());
-        let parameters = [
+        let single = [
             ("format", &format),
+            ("name", &self.name),
             ("types", &self.types),
             ("header", &self.header),
             ("delimiter", &self.delimiter),
@@ -56,13 +65,21 @@ impl ReadOptions {
             ("comment", &self.comment),
             ("ragged", &self.ragged),
             ("totals", &self.totals),
-            ("missing", &self.missing),
+            ("merged", &self.merged),
             ("list", &self.list),
         ];
-        let given = parameters
-            .iter()
-            .filter_map(|(name, value)| Some((*name, value.as_deref()?)));
-        query(&given.collect::<Vec<_>>())
+        let given = (single.into_iter()).filter_map(|(name, value)| Some((name, value.clone()?)));
+        let marks = self.missing.iter().map(|mark| ("missing", mark.clone()));
+        given.chain(marks).collect()
+    }
+
+    fn query(&self) -> String {
+        let parameters = self.parameters();
+        query(&Vec::from_iter(
+            parameters
+                .iter()
+                .map(|(name, value)| (*name, value.as_str())),
+        ))
     }
 }
 
@@ -75,7 +92,9 @@ impl Client {
     ) -> Result<DatasetView, CallError> {
         self.check_revision()?;
         let files = pieces.iter().map(Digest32::to_string).collect();
-        let body = serde_json::to_vec(&FilePieces { files }).expect("hashes can be written");
+        let doubts = options.doubts.clone();
+        let body =
+            serde_json::to_vec(&FilePieces { files, doubts }).expect("hashes can be written");
         let headers = [self.authorization(), ("content-type", PIECES_CONTENT_TYPE)];
         let path = format!("/api/datasets?{}", options.query());
         let length = body.len() as u64;

@@ -40,7 +40,7 @@ pub(crate) async fn create(
     let said = query
         .iter()
         .map(|(name, value)| (name.as_str(), value.as_str()));
-    let options = match Options::from_query(said, app.storage.max_item_bytes()) {
+    let mut options = match Options::from_query(said, app.storage.max_item_bytes()) {
         Ok(options) => options,
         Err(error) => return reject(request, BlobError::from(error).into()),
     };
@@ -48,7 +48,10 @@ pub(crate) async fn create(
     let account = client.account(&app).await?;
     let (text, hash) = if body::media_type(request.headers()) == Some(PIECES_CONTENT_TYPE) {
         let list = body::read(request, app.max_body_bytes).await?;
-        let (parts, reader) = (pieces(&list)?, client.reader());
+        let FilePieces { files, doubts } = serde_json::from_slice(&list)
+            .map_err(|error| ApiError::MalformedJson(error.to_string()))?;
+        options.doubts = doubts;
+        let (parts, reader) = (hashes(&files)?, client.reader());
         let text = app.storage.join_files(parts, &reader, account).await?;
         (text, Digest32::of(&list))
     } else {
@@ -73,10 +76,8 @@ pub(crate) async fn create(
     Ok((StatusCode::CREATED, Json(view)).into_response())
 }
 
-fn pieces(list: &[u8]) -> Result<Vec<Digest32>, ApiError> {
-    let list: FilePieces =
-        serde_json::from_slice(list).map_err(|error| ApiError::MalformedJson(error.to_string()))?;
-    let hashes = list.files.iter().map(|hash| {
+fn hashes(files: &[String]) -> Result<Vec<Digest32>, ApiError> {
+    let hashes = files.iter().map(|hash| {
         hash.parse().map_err(|_| {
             let hash: String = hash.chars().take(SHOWN_CHARS).collect();
             ApiError::BadRequest(format!(

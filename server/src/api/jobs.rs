@@ -6,6 +6,7 @@ mod checking;
 mod collected;
 mod control;
 mod data_limits;
+mod doubts;
 mod events;
 mod list;
 pub(crate) mod logs;

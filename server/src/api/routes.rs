@@ -399,11 +399,20 @@ fn data() -> Vec<Route> {
                         "input format",
                     )
                     .query(
+                        "name",
+                        text(),
+                        "the file's name, whose extension implies a format",
+                    )
+                    .query(
                         "types",
                         text(),
                         "column types, such as zip:text,price:number",
                     )
-                    .query("header", text(), "'none', or the line number of the header")
+                    .query(
+                        "header",
+                        text(),
+                        "'none', or the header's line or lines, such as 1-2",
+                    )
                     .query("delimiter", text(), "'tab', or a character")
                     .query("sheet", text(), "the sheet of a workbook")
                     .query(
@@ -413,10 +422,19 @@ fn data() -> Vec<Route> {
                     )
                     .query(
                         "totals",
-                        one_of("reject, skip, keep"),
-                        "the treatment of a last row of totals",
+                        text(),
+                        "rows of totals: 'reject', 'skip', 'keep', or the lines to leave out",
                     )
-                    .query("missing", text(), "the mark for missing values in a table")
+                    .query(
+                        "merged",
+                        one_of("fill, empty"),
+                        "the cells that a merged cell covers",
+                    )
+                    .query(
+                        "missing",
+                        text(),
+                        "a mark for missing values in a table (repeatable)",
+                    )
                     .query("list", text(), "the key of the list in a JSON object")
                     .query(
                         "encoding",

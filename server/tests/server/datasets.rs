@@ -51,6 +51,26 @@ async fn csv_dataset_can_be_created_paged_and_deleted() {
 }
 
 #[tokio::test]
+async fn doubtful_column_stops_only_a_program_that_may_use_it() {
+    let server = TestServer::start().await;
+    let client = &server.client;
+    let run = async |query: &str, code: &str| {
+        let made = post(client, query, b"margin,width\n5,20\n6,-\n").await;
+        let job = json!({"code": code, "items": id(&made)});
+        client.post("/api/jobs/run", &job).await
+    };
+    let refusal = run("", "return item.width + 6").await.error(400);
+    assert!(refusal.starts_with("Line 3 has '-'"), "{refusal}");
+    for (query, code) in [
+        ("", "return item.margin + 6"),
+        ("?types=width:number", "return item.width + 6"),
+    ] {
+        let accepted = run(query, code).await;
+        assert!(accepted.json()["jobId"].is_string(), "{}", accepted.text);
+    }
+}
+
+#[tokio::test]
 async fn dataset_is_assembled_from_uploaded_parts() {
     let server = TestServer::start().await;
     let client = &server.client;
@@ -114,7 +134,7 @@ async fn dataset_parse_errors_name_the_line() {
 #[tokio::test]
 async fn unparsable_item_with_file_reference_is_reported_by_number() {
     let server = TestServer::start().await;
-    let items = b"{}\n{\"$file\":\"x\",\"n\":1e999}\n";
+    let items = b"{\"$file\":\"x\",\"infinity\":-1e999}\n{\"$file\":\"x\",\"n\":2e999}\n";
     let rejected = post(&server.client, "", items).await.error(400);
     assert!(rejected.starts_with("Item 2 has"), "{rejected}");
 }

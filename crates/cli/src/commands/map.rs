@@ -122,7 +122,8 @@ pub(super) fn run(mut args: MapArgs) -> Result<(), Failure> {
             if let Some(incremental) = &incremental {
                 incremental.reuse(&client, &mut program, &hashes(&library))?;
             }
-            program.submit(&client)?
+            let submitted = program.submit(&client);
+            submitted.map_err(|failure| uploaded.explain_refusal(&client, failure))?
         }
     };
     program.remove_temporary_files();

@@ -67,7 +67,8 @@ fn named(text: &str, file: &str, name: &str) -> String {
 }
 
 /// Reading options, which have the same names as query parameters and as flags.
-const OPTIONS: [&str; 12] = [
+const OPTIONS: [&str; 13] = [
+    "merged",
     "missing",
     "ragged",
     "totals",
@@ -91,17 +92,20 @@ pub(crate) fn with_flags(message: &str) -> String {
     let mut advice = advice.to_owned();
     // A mark for missing values and a column name may need shell quoting.
     if let Some((before, rest)) = advice.split_once(" missing=")
-        && let Some((mark, after)) = rest.rsplit_once(" if that ")
+        && let Some((mark, after)) = rest.split_once(" if that ")
     {
         advice = format!(
             "{before} --missing {} if that {after}",
             output::shell_quoted(mark)
         );
     }
-    if let Some((before, rest)) = advice.split_once(" types=")
-        && let Some((column, after)) = rest.rsplit_once(':')
-    {
-        advice = format!("{before} --types {}:{after}", output::shell_quoted(column));
+    let mut parts = advice.split(" types=");
+    let mut advice = parts.next().unwrap_or_default().to_owned();
+    for part in parts {
+        advice += &match part.rsplit_once(':') {
+            Some((column, rest)) => format!(" --types {}:{rest}", output::shell_quoted(column)),
+            None => format!(" --types {part}"),
+        };
     }
     for option in OPTIONS {
         advice = advice.replace(&format!(" {option}="), &format!(" --{option} "));
@@ -141,6 +145,10 @@ mod tests {
             (
                 "Text; types=Pay (£):number helps",
                 "Text; --types 'Pay (£)':number helps",
+            ),
+            (
+                "Odd; set missing=? if that is so, types=a b:number, or types=a b:text.",
+                "Odd; set --missing '?' if that is so, --types 'a b':number, or --types 'a b':text.",
             ),
             (
                 "Odd; set quote=none, or quote=double.",

@@ -5,6 +5,7 @@ mod compressed;
 mod directory;
 mod files;
 mod item_list;
+mod joined_tables;
 mod kind;
 pub(crate) mod local_table;
 mod parquet_parts;
@@ -13,11 +14,11 @@ mod report;
 mod sample_sheet;
 mod upload;
 
-use std::fs;
 use std::path::{Path, PathBuf};
 
 use sdk::ReadOptions;
 
+use crate::job::delivery::FileId;
 use crate::terminal::failure::Failure;
 use crate::terminal::output;
 pub(crate) use args::InputArgs;
@@ -36,6 +37,7 @@ pub(crate) struct Input {
     paths: Vec<PathBuf>,
     kind: Kind,
     options: ReadOptions,
+    allows_mixed_columns: bool,
     /// The texts in which placeholders are filled in.
     templates: Vec<String>,
     /// See [`Self::keep_names`].
@@ -61,6 +63,7 @@ impl Input {
             paths,
             kind,
             options,
+            allows_mixed_columns: args.mixed_columns,
             templates,
             origins: Vec::new(),
         })
@@ -100,13 +103,9 @@ impl Input {
 
     /// Fails if the results would replace an input.
     pub(crate) fn check_output(&self, output: &Path) -> Result<(), Failure> {
-        let Ok(output) = fs::canonicalize(output) else {
-            return Ok(());
-        };
         // A terminal may be both input and output, so only files and directories are compared.
-        let is_stored = output.is_file() || output.is_dir();
-        let is_output =
-            |path: &&PathBuf| is_stored && fs::canonicalize(path).is_ok_and(|it| it == output);
+        let output = FileId::of(output).filter(|_| output.is_file() || output.is_dir());
+        let is_output = |path: &&PathBuf| output.is_some() && FileId::of(path) == output;
         match self.paths.iter().find(is_output) {
             None => Ok(()),
             Some(path) => Err(Failure::usage(format!(

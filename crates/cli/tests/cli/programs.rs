@@ -288,7 +288,10 @@ fn map_uploads_input_and_survives_a_broken_results_stream() {
     let sent = server.requests("put /api/files/");
     assert_eq!(sent[0].body, b"zip\n01\n02\n03\n");
     let read = &server.requests("post /api/datasets")[0];
-    assert_eq!(read.line, "post /api/datasets?format=csv&types=zip%3atext");
+    assert_eq!(
+        read.line,
+        "post /api/datasets?name=in.csv&types=zip%3atext"
+    );
     let pieces: Value = serde_json::from_slice(&read.body).unwrap();
     assert_eq!(
         sent[0].line,

@@ -45,9 +45,9 @@ fn argument_keeps_its_digits_or_is_refused() {
             &[&["run", "f.js", "--detach"], flags].concat(),
         )
     };
-    let refused = run(&["--arg", "v=3.10"]);
+    let refused = run(&["--arg", "v=0.12345678901234567890123"]);
     assert_eq!(refused.status.code(), Some(2));
-    assert!(stderr(&refused).contains(r#"v=3.1 for the number, or --args-json '{"v":"3.10"}'"#));
+    assert!(stderr(&refused).contains(r#"--args-json '{"v":"0.12345678901234567890123"}'"#));
     let long = r#"{"n":123456789012345678901234}"#;
     assert!(
         run(&["--args-json", long, "--arg", "rate=0.50"])
@@ -55,7 +55,7 @@ fn argument_keeps_its_digits_or_is_refused() {
             .success()
     );
     let sent = server.requests("post /api/jobs/run").pop().unwrap().body;
-    let expected = r#""args":{"n":123456789012345678901234,"rate":0.5}"#;
+    let expected = r#""args":{"n":123456789012345678901234,"rate":0.50}"#;
     assert!(String::from_utf8(sent).unwrap().contains(expected));
 }
 

@@ -7,7 +7,8 @@ use serde_json::Value;
 use serde_json::value::RawValue;
 use shared::limits::MAX_SAFE_INTEGER;
 
-use super::{list, logarithmic};
+use super::list::{self, Problem};
+use super::logarithmic;
 
 pub(super) enum Values {
     /// JSON texts.
@@ -22,13 +23,16 @@ pub(super) enum Values {
 }
 
 impl Values {
-    /// Also returns a note if the values were probably meant otherwise. The error completes a sentence about the parameter.
-    pub(super) fn parse(name: &str, text: &str) -> Result<(Self, Option<String>), &'static str> {
+    /// Also returns a note if the values were probably meant otherwise.
+    pub(super) fn parse<'t>(
+        name: &str,
+        text: &'t str,
+    ) -> Result<(Self, Option<String>), Problem<'t>> {
         if text.starts_with('[') {
             let list: Vec<&RawValue> = serde_json::from_str(text)
                 .map_err(|_| "starts with '[', but is no JSON list; write it like flat,round")?;
             return match list.is_empty() {
-                true => Err("has no values; give at least one"),
+                true => Err("has no values; give at least one".into()),
                 false => Ok((
                     Self::List(list.iter().map(|it| it.get().to_owned()).collect()),
                     None,
@@ -43,7 +47,7 @@ impl Values {
         if !text.split(',').any(is_range) {
             let list = list::parse(text)?;
             let note = list::note(name, text, &list);
-            return Ok((Self::List(list::json(text, &list)), note));
+            return Ok((Self::List(list), note));
         }
         if let Some(list) = logarithmic::parse(text) {
             return Ok((

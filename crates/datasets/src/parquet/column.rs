@@ -13,6 +13,7 @@ use parquet::schema::types::{ColumnDescPtr, ColumnDescriptor};
 
 use super::pages::Pages;
 use crate::error::DatasetError;
+use crate::json::{INFINITY, NEGATIVE_INFINITY};
 use crate::string::write_text;
 
 const NANOS_PER_SECOND: i128 = 1_000_000_000;
@@ -103,6 +104,7 @@ pub(super) fn view(column: &ColumnDescriptor) -> Option<ColumnView> {
         _ => ColumnType::Number,
     };
     Some(ColumnView {
+        is_empty: false,
         name: column.name().to_owned(),
         kind,
     })
@@ -155,8 +157,8 @@ pub(super) struct Column {
     kind: Kind,
     reader: ColumnReader,
     entries: Entries,
-    /// Count of NaN and infinite values so far, which JSON cannot express.
-    pub(super) non_finite: u64,
+    /// Count of NaN values so far, which JSON cannot express.
+    pub(super) nans: u64,
 }
 
 impl Column {
@@ -166,7 +168,7 @@ impl Column {
             reader: get_column_reader(descriptor.clone(), Box::new(pages)),
             descriptor,
             entries: Entries::default(),
-            non_finite: 0,
+            nans: 0,
         }
     }
 
@@ -254,13 +256,19 @@ impl Column {
             Value::Bytes(bytes) => write_bytes(bytes.data(), self.kind, json),
             Value::Integer(number) => write_integer(number, self.kind, json),
             Value::Bool(value) => write!(json, "{value}").ok(),
-            // serde_json writes the shortest digits for each width, and null for what is not finite.
+            Value::Float(f32::INFINITY) | Value::Double(f64::INFINITY) => {
+                json.write_all(INFINITY.as_bytes()).ok()
+            }
+            Value::Float(f32::NEG_INFINITY) | Value::Double(f64::NEG_INFINITY) => {
+                json.write_all(NEGATIVE_INFINITY.as_bytes()).ok()
+            }
+            // serde_json writes the shortest digits for each width, and null for NaN.
             Value::Float(number) => {
-                self.non_finite += u64::from(!number.is_finite());
+                self.nans += u64::from(number.is_nan());
                 serde_json::to_writer(json, &number).ok()
             }
             Value::Double(number) => {
-                self.non_finite += u64::from(!number.is_finite());
+                self.nans += u64::from(number.is_nan());
                 serde_json::to_writer(json, &number).ok()
             }
         };

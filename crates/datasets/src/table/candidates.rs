@@ -6,7 +6,7 @@
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Candidates {
     pub(super) readings: u8,
-    pub(super) marks: u8,
+    pub(super) marks: u16,
 }
 
 /// A number with a decimal point.
@@ -21,19 +21,23 @@ pub(super) const MONTH_FIRST: u8 = 8;
 pub(super) const BOOLEAN: u8 = 16;
 
 /// The cell's point could be a decimal point or a thousands separator: `1.234`.
-pub(super) const AMBIGUOUS_POINT: u8 = 1;
+pub(super) const AMBIGUOUS_POINT: u16 = 1;
 /// The cell's comma could be a decimal comma or a thousands separator: `1,234`.
-pub(super) const AMBIGUOUS_COMMA: u8 = 2;
+pub(super) const AMBIGUOUS_COMMA: u16 = 2;
 /// The cell's day and month could be swapped: `01/02/2026`.
-pub(super) const AMBIGUOUS_DATE: u8 = 4;
+pub(super) const AMBIGUOUS_DATE: u16 = 4;
 /// The cell cannot be copied verbatim as a JSON number, even in the `POINT` reading.
-pub(super) const NOT_JSON: u8 = 8;
+pub(super) const NOT_JSON: u16 = 8;
 /// The cell may well be a code, such as `612 345 678` or `12E4`.
-pub(super) const LIKE_CODE: u8 = 16;
+pub(super) const LIKE_CODE: u16 = 16;
 /// The cell is a number that does not look like a code.
-pub(super) const LIKE_AMOUNT: u8 = 32;
+pub(super) const LIKE_AMOUNT: u16 = 32;
 /// The cell is a workbook date with a time of day.
-pub(super) const SHEET_TIME: u8 = 64;
+pub(super) const SHEET_TIME: u16 = 64;
+/// The cell is a fraction with more digits than a double keeps.
+pub(super) const ROUNDED: u16 = 128;
+/// The cell is a plus sign before many digits, as telephone numbers are written.
+pub(super) const LIKE_PHONE: u16 = 256;
 
 impl Candidates {
     /// No reading other than text.
@@ -54,7 +58,7 @@ impl Candidates {
         }
     }
 
-    pub(super) fn has(self, mark: u8) -> bool {
+    pub(super) fn has(self, mark: u16) -> bool {
         self.marks & mark != 0
     }
 }

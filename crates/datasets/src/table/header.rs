@@ -3,8 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use super::classify::classify;
-use super::column::is_placeholder;
+use super::classify::{classify, is_placeholder};
 use super::dialect::most_common;
 use super::row::{Cell, Kind, Row};
 use super::shape;
@@ -81,6 +80,8 @@ impl OwnedRow {
 pub(super) struct Layout {
     /// The last line before the data; 0 if there is none.
     pub(super) last_line: u64,
+    /// The line with the names, if there is one.
+    pub(super) header_line: Option<u64>,
     pub(super) names: Vec<String>,
     /// For each column, whether its name was generated.
     pub(super) is_unnamed: Vec<bool>,
@@ -102,12 +103,16 @@ pub(super) fn find(
     let mut notes = Vec::new();
     let row = match requested {
         Header::None => return Ok(unnamed(width, 0, notes)),
-        Header::Line(line) => {
-            let found = head.iter().find(|row| row.line == line);
-            found.ok_or(DatasetError::NoHeader {
-                line,
+        Header::Lines { first, last } => {
+            let found = head.iter().find(|row| row.line == first);
+            let row = found.ok_or(DatasetError::NoHeader {
+                line: first,
                 searched: HEAD_ROWS,
-            })?
+            })?;
+            return Ok(Layout {
+                last_line: last,
+                ..named(row, width.max(row.cells.len()), notes)
+            });
         }
         Header::Auto => {
             let head = Head {
@@ -332,6 +337,7 @@ fn sequence_of(cells: &[(&[u8], Vec<&[u8]>)]) -> Option<Range<u32>> {
 fn unnamed(width: usize, last_line: u64, notes: Vec<String>) -> Layout {
     Layout {
         last_line,
+        header_line: None,
         names: (1..=width).map(generated_name).collect(),
         is_unnamed: vec![true; width],
         notes,
@@ -362,6 +368,7 @@ fn named(header: &OwnedRow, width: usize, mut notes: Vec<String>) -> Layout {
     }
     Layout {
         last_line: header.line,
+        header_line: Some(header.line),
         names: given,
         is_unnamed: written.iter().map(String::is_empty).collect(),
         notes,

@@ -1,25 +1,36 @@
-//! The `missing` option: a file's own mark for missing values.
+//! The `missing` option: a file's own marks for missing values.
 
 use super::row::{Cell, Row, Source, Visit};
 use crate::error::DatasetError;
 
-/// A table in which the cells that have the mark are empty.
+/// A table in which the cells that have one of the marks are empty.
 pub(super) struct Blanked<'t> {
     table: &'t mut dyn Source,
-    mark: &'t str,
+    marks: Vec<Mark<'t>>,
+}
+
+struct Mark<'t> {
+    text: &'t str,
     /// The mark's value if it is a number, so that `-999` also stands for `-999.0`.
     number: Option<f64>,
-    pub(super) has_found_mark: bool,
+    is_found: bool,
 }
 
 impl<'t> Blanked<'t> {
-    pub(super) fn new(table: &'t mut dyn Source, mark: &'t str) -> Self {
-        Self {
-            table,
-            mark,
-            number: mark.parse().ok(),
-            has_found_mark: false,
-        }
+    pub(super) fn new(table: &'t mut dyn Source, marks: &'t [String]) -> Self {
+        let mark = |text: &'t String| Mark {
+            text,
+            number: text.parse().ok(),
+            is_found: false,
+        };
+        let marks = marks.iter().map(mark).collect();
+        Self { table, marks }
+    }
+
+    /// Returns the marks that no cell has had.
+    pub(super) fn unused_marks(&self) -> impl Iterator<Item = &str> {
+        let unused = self.marks.iter().filter(|mark| !mark.is_found);
+        unused.map(|mark| mark.text)
     }
 }
 
@@ -30,9 +41,14 @@ impl Source for Blanked<'_> {
             cells.clear();
             for cell in row.cells {
                 let text = row.text_of(cell).trim_ascii();
-                let is_mark = text == self.mark.as_bytes()
-                    || (self.number.is_some() && number(text) == self.number);
-                self.has_found_mark |= is_mark;
+                let mut is_mark = false;
+                for mark in &mut self.marks {
+                    if text == mark.text.as_bytes()
+                        || (mark.number.is_some() && number(text) == mark.number)
+                    {
+                        (is_mark, mark.is_found) = (true, true);
+                    }
+                }
                 cells.push(if is_mark {
                     Cell::plain(cell.from, cell.from)
                 } else {

@@ -1,9 +1,10 @@
-//! Number parsing with either decimal separator. It accepts only numbers that keep all their digits.
+//! Number parsing with either decimal separator. It rejects integers that would lose digits, and marks such fractions.
 
 use std::io::Write;
 
 use crate::table::candidates::{
-    AMBIGUOUS_COMMA, AMBIGUOUS_POINT, COMMA, Candidates, LIKE_AMOUNT, LIKE_CODE, NOT_JSON, POINT,
+    AMBIGUOUS_COMMA, AMBIGUOUS_POINT, COMMA, Candidates, LIKE_AMOUNT, LIKE_CODE, LIKE_PHONE,
+    NOT_JSON, POINT, ROUNDED,
 };
 
 /// Number of significant digits that always survive a round trip through a double.
@@ -12,8 +13,10 @@ const SAFE_DIGITS: usize = 15;
 const MAX_DIGITS: usize = 40;
 /// 2⁵³, above which doubles skip integers.
 const LARGEST_WHOLE: &[u8] = b"9007199254740992";
-/// Maximum absolute exponent; beyond about ±300, doubles overflow or lose precision.
-const MAX_EXPONENT: i32 = 290;
+/// Maximum absolute exponent; beyond it, every double has overflowed or become zero.
+const MAX_EXPONENT: u32 = 324;
+/// The fewest digits of a telephone number with its country code.
+const PHONE_DIGITS: usize = 8;
 
 /// Thousands separators: comma, point, apostrophes and spaces (plain, no-break, narrow and thin).
 const GROUP_MARKS: [&[u8]; 8] = [
@@ -32,16 +35,23 @@ pub(super) const MINUS: &[u8] = "−".as_bytes();
 
 /// Returns the readings of `text` as a number, if any.
 pub(super) fn read(text: &[u8]) -> Option<Candidates> {
-    let mut candidates = read_unsigned(unsigned(text))?;
-    if text.starts_with(MINUS) {
+    let body = unsigned(text);
+    let mut candidates = read_unsigned(body)?;
+    if body.len() < text.len() && text[0] != b'-' {
         candidates.marks |= NOT_JSON;
+    }
+    let is_whole = || body.iter().all(|it| it.is_ascii_digit() || *it == b' ');
+    if text[0] == b'+' && body.len() >= PHONE_DIGITS && is_whole() {
+        candidates.marks |= LIKE_PHONE;
     }
     Some(candidates)
 }
 
 fn unsigned(text: &[u8]) -> &[u8] {
-    let body = text.strip_prefix(b"-").or_else(|| text.strip_prefix(MINUS));
-    body.unwrap_or(text)
+    match text {
+        [b'-' | b'+', body @ ..] => body,
+        _ => text.strip_prefix(MINUS).unwrap_or(text),
+    }
 }
 
 fn read_unsigned(body: &[u8]) -> Option<Candidates> {
@@ -76,15 +86,16 @@ fn is_exact_whole(digits: &[u8]) -> bool {
             || (digits.len() == LARGEST_WHOLE.len() && digits <= LARGEST_WHOLE))
 }
 
-/// Classifies a number with a single point or comma: `1.5`, `.5`, or the ambiguous `1.234`.
+/// Classifies a number with a single point or comma: `1.5`, `.5`, `1.`, or the ambiguous `1.234`.
 fn one_mark(body: &[u8], whole: &[u8], mark: u8, fraction: &[u8]) -> Option<Candidates> {
     let (decimal, thousands, two_sizes) = match mark {
         b'.' => (POINT, COMMA, AMBIGUOUS_POINT),
         _ => (COMMA, POINT, AMBIGUOUS_COMMA),
     };
-    let is_decimal = !fraction.is_empty()
-        && (whole.is_empty() || is_whole(whole))
-        && (body.len() <= SAFE_DIGITS || is_shortest(body) || is_exact(whole, fraction, 0));
+    let is_decimal = match fraction {
+        [] => mark == b'.' && is_exact_whole(whole),
+        _ => (whole.is_empty() || is_whole(whole)) && whole.len() <= MAX_DIGITS,
+    };
     let is_grouped = fraction.len() == 3 && matches!(whole, [b'1'..=b'9', ..]) && whole.len() < 4;
     let mut candidates = Candidates {
         readings: 0,
@@ -99,7 +110,14 @@ fn one_mark(body: &[u8], whole: &[u8], mark: u8, fraction: &[u8]) -> Option<Cand
     if is_decimal && is_grouped {
         candidates.marks |= two_sizes;
     }
-    if mark != b'.' || whole.is_empty() {
+    if body.len() > SAFE_DIGITS
+        && !fraction.is_empty()
+        && !is_shortest(body)
+        && !is_exact(whole, fraction, 0)
+    {
+        candidates.marks |= ROUNDED;
+    }
+    if mark != b'.' || whole.is_empty() || fraction.is_empty() {
         candidates.marks |= NOT_JSON;
     }
     (candidates.readings != 0).then_some(candidates)
@@ -108,7 +126,9 @@ fn one_mark(body: &[u8], whole: &[u8], mark: u8, fraction: &[u8]) -> Option<Cand
 /// Classifies scientific notation such as `1.5e-07`, with either decimal mark.
 fn scientific(body: &[u8]) -> Option<Candidates> {
     let number = Scientific::parse(body)?;
-    if !is_exact(number.whole, number.fraction, number.exponent) {
+    let value: f64 = (str::from_utf8(body).ok()?.replace(',', ".").parse()).ok()?;
+    let mut digits = number.whole.iter().chain(number.fraction);
+    if value.is_infinite() || value == 0.0 && digits.any(|digit| *digit != b'0') {
         return None;
     }
     let readings = match number.mark {
@@ -116,11 +136,14 @@ fn scientific(body: &[u8]) -> Option<Candidates> {
         Some(_) => POINT,
         None => POINT | COMMA,
     };
-    // `12E4` may be a room number; programs usually write the exponent's sign.
-    let marks = match number.is_signed || number.mark.is_some() {
+    // `12E4` may be a room number; programs usually write the exponent's sign, and people a small `e`.
+    let mut marks = match number.is_signed || number.mark.is_some() || body.contains(&b'e') {
         true => LIKE_AMOUNT,
         false => LIKE_CODE,
     };
+    if !is_exact(number.whole, number.fraction, number.exponent) {
+        marks |= ROUNDED;
+    }
     Some(Candidates {
         readings,
         marks: marks | NOT_JSON,
@@ -152,8 +175,8 @@ impl<'t> Scientific<'t> {
         let is_signed = matches!(exponent, [b'+' | b'-', ..]);
         let exponent: i32 = std::str::from_utf8(exponent).ok()?.parse().ok()?;
         let is_sound = is_whole(whole)
-            && mark.is_some() != fraction.is_empty()
-            && exponent.abs() <= MAX_EXPONENT;
+            && (mark != Some(b',') || !fraction.is_empty())
+            && exponent.unsigned_abs() <= MAX_EXPONENT;
         is_sound.then_some(Self {
             whole,
             mark,
@@ -257,25 +280,31 @@ fn grouped(body: &[u8]) -> Option<Candidates> {
     })
 }
 
-/// Returns the text before and after a number, if it looks like a currency or a unit: `€ 5`, `12 kg`.
-pub(super) fn unit(text: &[u8]) -> Option<(&[u8], &[u8])> {
-    const LONGEST: usize = 8;
-    let is_number = |byte: &u8| byte.is_ascii_digit() || *byte == b'-';
-    let begin = text.iter().position(is_number)?;
-    let end = text.iter().rposition(u8::is_ascii_digit)? + 1;
-    let (before, after) = (text.get(..begin)?, text.get(end..)?);
-    // Letters before a number are more often a part of a code.
-    let is_unit = before.is_empty() != after.is_empty()
-        && before.len().max(after.len()) <= LONGEST
-        && !before.iter().any(u8::is_ascii_alphanumeric);
-    (is_unit && read(text.get(begin..end)?).is_some()).then_some((before, after))
+/// Splits a number with a currency or a unit, such as `-€5` or `12 kg`, into the number and the unit.
+pub(super) fn split_unit(text: &[u8]) -> Option<(Vec<u8>, &str)> {
+    const MAX_UNIT_BYTES: usize = 8;
+    const CURRENCIES: [char; 5] = ['$', '€', '£', '¥', '₹'];
+    let text = str::from_utf8(text).ok()?.trim();
+    let (sign, body) = text.split_at(usize::from(text.starts_with('-')));
+    let (number, unit) = match body.strip_prefix(CURRENCIES) {
+        Some(number) => (number.trim_start(), &body[..body.len() - number.len()]),
+        None => body.split_at(body.rfind(|it: char| it.is_ascii_digit())? + 1),
+    };
+    let unit = unit.trim();
+    // `1.png` is a file.
+    let is_unit = unit.len() <= MAX_UNIT_BYTES
+        && unit.starts_with(|it: char| {
+            it.is_alphabetic() || "%°".contains(it) || CURRENCIES.contains(&it)
+        });
+    let number = is_unit.then(|| [sign, number].concat().into_bytes())?;
+    read(&number).map(|_| (number, unit))
 }
 
 /// Appends `text`, read in this `reading`, as a JSON number with the same digits.
 pub(super) fn write(text: &[u8], reading: u8, json: &mut Vec<u8>) {
     let decimal = if reading == COMMA { b',' } else { b'.' };
     let body = unsigned(text);
-    if body.len() < text.len() {
+    if body.len() < text.len() && text[0] != b'+' {
         json.push(b'-');
     }
     if let Some(number) = Scientific::parse(body) {
@@ -284,7 +313,7 @@ pub(super) fn write(text: &[u8], reading: u8, json: &mut Vec<u8>) {
     if body.first() == Some(&decimal) {
         json.push(b'0');
     }
-    for byte in body {
+    for byte in body.strip_suffix(b".").unwrap_or(body) {
         if byte.is_ascii_digit() {
             json.push(*byte);
         } else if *byte == decimal {
@@ -293,10 +322,11 @@ pub(super) fn write(text: &[u8], reading: u8, json: &mut Vec<u8>) {
     }
 }
 
-/// Appends the number in plain notation if its exponent is within ±20, and otherwise in scientific notation.
+/// Appends the number in plain notation, unless it is tiny, or so large that JavaScript would get its digits as a string.
 fn write_scientific(number: &Scientific<'_>, json: &mut Vec<u8>) {
     const NEAR: i32 = 20;
-    if !(-NEAR..=NEAR).contains(&number.exponent) {
+    let whole_digits = (number.whole.len()).saturating_add_signed(number.exponent as isize);
+    if number.exponent < -NEAR || whole_digits > SAFE_DIGITS {
         json.extend_from_slice(number.whole);
         if !number.fraction.is_empty() {
             json.push(b'.');
@@ -358,6 +388,12 @@ mod tests {
             ("1.2e3", "1200", ""),
             ("12e-3", "0.012", "0.012"),
             ("6.02e+23", "6.02e23", ""),
+            ("1e18", "1e18", "1e18"),
+            ("1e-300", "1e-300", "1e-300"),
+            ("+20", "20", "20"),
+            ("+.5", "0.5", ""),
+            ("5.", "5", ""),
+            ("1.e-05", "0.00001", ""),
         ] {
             assert_eq!(both(text), (point.into(), comma.into()), "{text}");
         }
@@ -370,10 +406,13 @@ mod tests {
             "00",
             "-",
             ".",
-            "5.",
+            "+",
+            "+-5",
+            "5,",
             "12345678901234567",
             "12345678901234568",
-            "1.234567890123456789",
+            "1e-999",
+            "9e308",
             "1e999",
             "1e",
             "1.2.3",

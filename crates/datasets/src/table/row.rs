@@ -27,6 +27,8 @@ pub(super) enum Kind {
     Boolean,
     /// An ISO 8601 date or date-time.
     Date,
+    /// A formula whose value the workbook lacks.
+    Formula,
 }
 
 impl Cell {

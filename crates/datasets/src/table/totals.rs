@@ -1,53 +1,305 @@
-//! A last row with the totals of the others.
+//! Rows with the totals of other rows, wherever they stand.
+//!
+//! A label such as "Total" or "Subtotal (EUR)" marks such a row. "North Total" and "Total Recall" have the same form, so
+//! a longer label counts only if the row's figures add up.
 
-use super::row::{Row, Source, Visit};
-use crate::error::DatasetError;
+use std::collections::VecDeque;
 
-const LABELS: [&[u8]; 9] = [
-    b"total",
-    b"totals",
-    b"grand total",
-    b"sum",
-    b"summe",
-    b"gesamt",
-    b"somme",
-    b"totale",
-    b"suma",
+use super::row::{Gap, Kind, Row, Source, Visit};
+use crate::error::{DatasetError, excerpt};
+use crate::options::Totals;
+
+const SUMS: [&str; 15] = [
+    "total",
+    "totals",
+    "subtotal",
+    "subtotals",
+    "sum",
+    "summe",
+    "gesamt",
+    "gesamtsumme",
+    "gesamtergebnis",
+    "zwischensumme",
+    "somme",
+    "totale",
+    "totaal",
+    "suma",
+    "soma",
 ];
+/// The words that may precede one of [`SUMS`] in a plain label.
+const PREFIXES: [&str; 3] = ["grand", "sub", "sous"];
+const MEANS: [&str; 6] = [
+    "average",
+    "avg",
+    "mean",
+    "mittelwert",
+    "durchschnitt",
+    "moyenne",
+];
+/// Labels that count only directly below another labelled row. Elsewhere, Max is a name.
+const STATISTICS: [&str; 6] = ["min", "max", "minimum", "maximum", "median", "count"];
 
-/// Whether a row has a label of totals, and then a figure.
-pub(super) fn is_in(row: &Row<'_>) -> bool {
-    let mut cells = row.cells.iter().map(|cell| row.text_of(cell));
-    let first = cells.find(|text| !text.is_empty()).unwrap_or_default();
-    if !first.first().is_some_and(u8::is_ascii_alphabetic) {
-        return false;
-    }
-    let first = first.strip_suffix(b":").unwrap_or(first);
-    LABELS.iter().any(|name| first.eq_ignore_ascii_case(name))
-        && cells.flatten().any(u8::is_ascii_digit)
+/// A label is short, and in one of a row's first cells.
+const MAX_LABEL_BYTES: usize = 48;
+const LABEL_CELLS: usize = 3;
+/// The number of earlier labelled rows at which the group of a subtotal may begin.
+const MAX_GROUP_STARTS: usize = 16;
+/// The most line numbers in a message.
+const MAX_LISTED: usize = 40;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Label {
+    /// Nothing but a word for totals, at the start of its row.
+    Plain,
+    Sum,
+    Mean,
+    Statistic,
 }
 
-/// Returns the line of the last row, if that has totals.
-pub(super) fn last_line(table: &mut dyn Source) -> Result<Option<u64>, DatasetError> {
-    let mut line = None;
+fn words(text: &[u8]) -> impl Iterator<Item = &[u8]> {
+    let words = text.split(|byte| byte.is_ascii() && !byte.is_ascii_alphanumeric());
+    words.filter(|word| !word.is_empty())
+}
+
+fn is_among(word: &[u8], list: &[&str]) -> bool {
+    (list.iter()).any(|it| word.eq_ignore_ascii_case(it.as_bytes()))
+}
+
+fn label_of(text: &[u8], is_first: bool) -> Option<Label> {
+    if text.len() > MAX_LABEL_BYTES || !text.iter().any(u8::is_ascii_alphabetic) {
+        None
+    } else if words(text).any(|word| is_among(word, &SUMS)) {
+        let before_unit = text.split(|byte| b"([".contains(byte)).next()?;
+        let mut rest = words(before_unit).skip_while(|word| is_among(word, &PREFIXES));
+        let is_plain = rest.next().is_some_and(|it| is_among(it, &SUMS)) && rest.next().is_none();
+        Some(match is_plain && is_first {
+            true => Label::Plain,
+            false => Label::Sum,
+        })
+    } else if words(text).any(|word| is_among(word, &MEANS)) {
+        Some(Label::Mean)
+    } else {
+        is_among(text, &STATISTICS).then_some(Label::Statistic)
+    }
+}
+
+/// Returns a row's label and its column, if a figure follows it.
+fn label_in(row: &Row<'_>) -> Option<(Label, usize)> {
+    let filled = (row.cells.iter().enumerate()).filter(|(_, cell)| cell.from < cell.to);
+    let (label, at) = (filled.take(LABEL_CELLS).enumerate())
+        .find_map(|(rank, (at, cell))| Some((label_of(row.text_of(cell), rank == 0)?, at)))?;
+    (row.cells[at + 1..].iter())
+        .any(|cell| cell.kind == Kind::Formula || row.text_of(cell).iter().any(u8::is_ascii_digit))
+        .then_some((label, at))
+}
+
+/// Whether [`lines_to_skip`] has to examine a table with this row.
+pub(super) fn has_label(row: &Row<'_>) -> bool {
+    label_in(row).is_some()
+}
+
+/// A cell's number, without any currency or unit.
+#[derive(Debug, Clone, Copy)]
+struct Figure {
+    value: f64,
+    /// The value of its last digit.
+    step: f64,
+}
+
+/// Reads each cell with a decimal point, and then with a decimal comma, because the columns have no types yet.
+fn figures(row: &Row<'_>) -> Vec<Option<Figure>> {
+    let read = |text: &[u8], mark: u8| {
+        let kept = text.iter().filter_map(|byte| match byte {
+            b'0'..=b'9' | b'-' => Some(char::from(*byte)),
+            _ => (*byte == mark).then_some('.'),
+        });
+        let digits: String = kept.collect();
+        let places = digits.split_once('.').map_or(0, |(_, it)| it.len());
+        Some(Figure {
+            value: digits.parse().ok()?,
+            step: 0.1_f64.powf(places as f64),
+        })
+    };
+    let texts = row.cells.iter().map(|cell| row.text_of(cell));
+    (texts.flat_map(|text| [read(text, b'.'), read(text, b',')])).collect()
+}
+
+/// The sum and the number of the figures so far, at each position of [`figures`].
+#[derive(Debug, Clone, Default)]
+struct Sums(Vec<(f64, f64)>);
+
+impl Sums {
+    fn add(&mut self, figures: &[Option<Figure>]) {
+        self.0.resize(self.0.len().max(figures.len()), (0.0, 0.0));
+        for ((sum, count), figure) in self.0.iter_mut().zip(figures) {
+            if let Some(figure) = figure {
+                (*sum, *count) = (*sum + figure.value, *count + 1.0);
+            }
+        }
+    }
+
+    /// Whether one of `figures` is the sum or the mean of the rows since `start`, apart from rounding.
+    fn explain(&self, start: &Self, label: Label, figures: &[Option<Figure>]) -> bool {
+        let mut pairs = self.0.iter().zip(figures).enumerate();
+        pairs.any(|(at, ((sum, count), figure))| {
+            let (earlier_sum, earlier_count) = start.0.get(at).copied().unwrap_or_default();
+            let (sum, count) = (sum - earlier_sum, count - earlier_count);
+            figure.is_some_and(|Figure { value, step }| {
+                let (expected, rounding) = match label {
+                    Label::Plain | Label::Sum => (sum, step * count / 2.0),
+                    Label::Mean if count > 1.0 => (sum / count, step / 2.0),
+                    Label::Mean | Label::Statistic => return false,
+                };
+                (value - expected).abs() < rounding.max(value.abs() * 1e-9).min(value.abs() / 50.0)
+            })
+        })
+    }
+}
+
+#[derive(Debug)]
+struct Labelled {
+    line: u64,
+    label: Label,
+    is_sure: bool,
+}
+
+/// Returns the labelled rows after the line `header`; none if they all seem to be items.
+fn find(table: &mut dyn Source, header: u64) -> Result<Vec<Labelled>, DatasetError> {
+    let mut found: Vec<Labelled> = Vec::new();
+    let (mut sums, mut starts) = (Sums::default(), VecDeque::<Sums>::new());
+    // The figures of the last labelled row, which may also be the totals of the rows below it.
+    let mut last_figures = Vec::new();
+    let look_below = |found: &mut [Labelled], sums: &Sums, start: Option<&Sums>, own: &[_]| {
+        if let Some((last, start)) = found.last_mut().zip(start) {
+            last.is_sure |= sums.explain(start, last.label, own);
+        }
+    };
+    let mut follows_label = false;
     table.each(&mut |row| {
-        line = is_in(row).then_some(row.line);
+        if row.line <= header {
+            return Ok(true);
+        }
+        let mut own = figures(row);
+        let label = label_in(row).filter(|(label, _)| *label != Label::Statistic || follows_label);
+        follows_label = label.is_some();
+        let Some((label, column)) = label else {
+            sums.add(&own);
+            return Ok(true);
+        };
+        look_below(&mut found, &sums, starts.back(), &last_figures);
+        // A row's number before the label may be the sum of earlier ones by chance.
+        own[..2 * (column + 1)].fill(None);
+        let is_sure = label == Label::Plain
+            || (starts.iter().chain([&Sums::default()])).any(|it| sums.explain(it, label, &own));
+        if !is_sure {
+            sums.add(&own);
+        }
+        if starts.len() == MAX_GROUP_STARTS {
+            starts.pop_front();
+        }
+        starts.push_back(sums.clone());
+        last_figures = own;
+        let line = row.line;
+        found.push(Labelled {
+            line,
+            label,
+            is_sure,
+        });
         Ok(true)
     })?;
-    Ok(line)
+    look_below(&mut found, &sums, starts.back(), &last_figures);
+    // Among many titles with such a word, a few add up by chance.
+    let sure = found.iter().filter(|it| it.is_sure).count();
+    let unsure = (found.iter()).filter(|it| !it.is_sure && it.label == Label::Sum);
+    if found.iter().any(|it| it.label == Label::Plain) || sure > 0 && sure >= unsure.count() {
+        return Ok(found);
+    }
+    let last = (found.pop()).filter(|it| follows_label && (it.is_sure || it.label == Label::Sum));
+    Ok(Vec::from_iter(last))
 }
 
-/// The rows of a table before the line `end`.
-pub(super) struct Before<'t> {
+/// Returns the lines to leave out of the rows after the line `header`, in order. Fails if `option` does not decide them.
+pub(super) fn lines_to_skip(
+    table: &mut dyn Source,
+    header: u64,
+    option: &Totals,
+) -> Result<Vec<u64>, DatasetError> {
+    if *option == Totals::Keep {
+        return Ok(Vec::new());
+    }
+    let found = find(table, header)?;
+    let all = Vec::from_iter(found.iter().map(|it| it.line));
+    let sure = Vec::from_iter(found.iter().filter(|it| it.is_sure).map(|it| it.line));
+    match (option, found.iter().find(|it| !it.is_sure), all.first()) {
+        // The same option may apply to several files, so it never drops a row without a label.
+        (Totals::Lines(lines), ..) => Ok(all.into_iter().filter(|it| lines.contains(it)).collect()),
+        (_, Some(unsure), _) => Err(DatasetError::UnclearTotals {
+            line: unsure.line,
+            label: label_at(table, unsure.line)?,
+            if_totals: as_option(&all),
+            if_item: as_option(&sure),
+        }),
+        (Totals::Reject, None, Some(first)) => Err(DatasetError::Totals {
+            lines: listed(&all),
+            label: label_at(table, *first)?,
+        }),
+        (Totals::Reject | Totals::Skip | Totals::Keep, None, _) => Ok(all),
+    }
+}
+
+fn label_at(table: &mut dyn Source, line: u64) -> Result<String, DatasetError> {
+    let mut label = String::new();
+    table.each(&mut |row| {
+        if let Some((_, at)) = label_in(row).filter(|_| row.line == line) {
+            label = excerpt(row.text_of(&row.cells[at]));
+        }
+        Ok(row.line < line)
+    })?;
+    Ok(label)
+}
+
+fn joined(lines: &[u64], separator: &str) -> String {
+    Vec::from_iter(lines.iter().map(u64::to_string)).join(separator)
+}
+
+/// Returns the value of the `totals` option that leaves out these lines.
+fn as_option(lines: &[u64]) -> String {
+    match lines.len() {
+        0 => "keep".into(),
+        1..=MAX_LISTED => joined(lines, ","),
+        _ => "LINE,LINE,…".into(),
+    }
+}
+
+/// Formats lines for a sentence, as in `line 4` or `lines 4, 6, 7`.
+pub(super) fn listed(lines: &[u64]) -> String {
+    match lines.split_at_checked(MAX_LISTED) {
+        Some((first, more @ [_, ..])) => {
+            format!("lines {} and {} more", joined(first, ", "), more.len())
+        }
+        _ if lines.len() == 1 => format!("line {}", lines[0]),
+        _ => format!("lines {}", joined(lines, ", ")),
+    }
+}
+
+/// A table without some of its lines, and without the empty rows that set those apart.
+pub(super) struct Without<'t> {
     pub(super) table: &'t mut dyn Source,
-    pub(super) end: Option<u64>,
+    /// In ascending order.
+    pub(super) lines: &'t [u64],
 }
 
-impl Source for Before<'_> {
+impl Source for Without<'_> {
     fn each(&mut self, visit: &mut Visit<'_>) -> Result<(), DatasetError> {
-        let end = self.end;
-        self.table
-            .each(&mut |row| Ok(Some(row.line) != end && visit(row)?))
+        let mut follows_skipped = false;
+        self.table.each(&mut |row| {
+            let is_skipped = self.lines.binary_search(&row.line).is_ok();
+            let gap = match std::mem::replace(&mut follows_skipped, is_skipped) {
+                true => Gap::default(),
+                false => row.gap,
+            };
+            Ok(is_skipped || visit(&Row { gap, ..*row })?)
+        })
     }
 
     fn has_short_rows(&self) -> bool {

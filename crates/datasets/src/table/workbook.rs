@@ -3,11 +3,14 @@
 use std::fs::File;
 use std::io::{self, Cursor, Read, Seek, SeekFrom, Write};
 
-use calamine::{DataRef, ExcelDateTime, Reader, SheetType, SheetVisible, Xlsx, XlsxError};
+use calamine::{
+    DataRef, Dimensions, ExcelDateTime, Reader, SheetType, SheetVisible, Xlsx, XlsxError,
+};
 use shared::limits::{MAX_SHEET_ROWS, MAX_WORKBOOK_BYTES};
 use zip::ZipArchive;
 use zip::result::ZipError;
 
+use super::classify::FORMULA;
 use super::row::{Cell, Gap, Kind, Row, Source, Visit};
 use crate::error::DatasetError;
 
@@ -196,6 +199,14 @@ impl<'w> Sheet<'w> {
             max_bytes,
         }
     }
+
+    /// Returns the ranges of merged cells, in the order of their first cells.
+    pub(super) fn merged_ranges(&mut self) -> Result<Vec<Dimensions>, DatasetError> {
+        let ranges = self.book.merge_cells_by_sheet_name(&self.name);
+        let mut ranges = ranges.map_err(workbook_error)?;
+        ranges.sort_unstable_by_key(|range| range.start);
+        Ok(ranges)
+    }
 }
 
 impl Source for Sheet<'_> {
@@ -209,8 +220,8 @@ impl Source for Sheet<'_> {
         let mut text = Vec::new();
         let mut cells = Vec::new();
         loop {
-            let next = reader.next_cell().map_err(workbook_error)?;
-            let next = next.map(|cell| (cell.get_position(), cell));
+            let next = reader.next_cell_with_formula_metadata();
+            let next = next.map_err(workbook_error)?.map(|cell| (cell.pos, cell));
             let next_line = next.as_ref().map(|((row, _), _)| u64::from(*row) + 1);
             if next_line != Some(line) {
                 let row = Row {
@@ -244,14 +255,19 @@ impl Source for Sheet<'_> {
                 return Ok(());
             };
             line = next_line;
-            let value = cell.get_value();
+            let value = &cell.value;
             if let DataRef::Float(number) = value
                 && number.abs() > LARGEST_EXACT
             {
                 self.rounded.get_or_insert(line);
             }
             let from = text.len();
-            let kind = write(value, &mut text)?;
+            let kind = if cell.formula.is_some() && *value == DataRef::Empty {
+                text.extend_from_slice(FORMULA.as_bytes());
+                Kind::Formula
+            } else {
+                write(value, &mut text)?
+            };
             let to = text.len();
             if to > self.max_bytes {
                 let max = self.max_bytes;

@@ -256,9 +256,11 @@ impl Reading {
 
     fn add(&mut self, json: &[u8]) -> Result<(), BlobError> {
         if self.finder.find(json).is_some() {
-            let item = serde_json::from_slice(json).map_err(|cause| BlobError::Item {
-                number: self.count + 1,
-                cause,
+            let item = serde_json::from_slice(&without_infinities(json)).map_err(|cause| {
+                BlobError::Item {
+                    number: self.count + 1,
+                    cause,
+                }
             })?;
             collect_files(&item, &mut self.files);
             if self.files.len() > MAX_DATASET_FILES {
@@ -292,6 +294,14 @@ impl Sink for Reading {
         self.bytes += bytes;
         Ok(self.reservation.reach(self.bytes)?)
     }
+}
+
+/// Replaces each `1e999`, which [`Value`] cannot hold. That may change a string too, but never a hash or a file's field.
+fn without_infinities(json: &[u8]) -> Vec<u8> {
+    let words =
+        json.chunk_by(|one, next| one.is_ascii_alphanumeric() && next.is_ascii_alphanumeric());
+    let words = words.map(|word| if word == b"1e999" { b"0" } else { word });
+    words.flatten().copied().collect()
 }
 
 /// Collects the hashes of all `{"$file": "<hash>"}` in an item. Workers wait for such a file even if its object has

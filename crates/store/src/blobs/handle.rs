@@ -202,6 +202,7 @@ impl BlobStore {
             columns: summary.columns,
             sample: summary.sample,
             notes: summary.notes,
+            doubts: summary.doubts,
             created_at: IsoTime(stored.created_at),
             expires_at: self.expiry(stored.removability),
             jobs: stored.removability.jobs,

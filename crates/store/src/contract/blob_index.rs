@@ -42,6 +42,7 @@ pub(crate) fn dataset(number: u8, files: Vec<Digest32>) -> NewDataset {
             columns: Vec::new(),
             sample: Vec::new(),
             notes: Vec::new(),
+            doubts: Vec::new(),
         },
         files,
         idempotency: None,

@@ -76,6 +76,7 @@ fn seeds() -> Vec<Vec<u8>> {
         "format=lines\n\tsay \"hi\"\n\nno\n",
         "delimiter=tab&header=none\n5.1\tx\n4.9\ty\n",
         "\nTitle,,\n\na,b,a\n1,5 kg,3\n2,n/a,Jan 5 2026\nTotal,7,\n",
+        "totals=skip&header=1-2&missing=?\na,b\n,mm\nx,+1.\ny,?\nNorth Total,1\nz,inf\nMean,1\n",
     ]);
     seeds.push(b"\n\xff\xfea\0,\0b\0\n\0\x31\0,\0\x32\0\n\0".to_vec());
     seeds.push(b"\nid,name\n1,K\xf6ln\n2,M\xfcnchen\n".to_vec());
@@ -91,6 +92,7 @@ fn worst_case(bytes: usize) -> Vec<Vec<u8>> {
         format!("header=none\n{values}\n"),
         format!("\na,b\n1,\"{}", "\"\"".repeat(bytes / 2)),
         format!("\na,b\n{}", "1,2\n".repeat(bytes / 4)),
+        format!("totals=skip\na,b\n{}", "x sum,1\n".repeat(bytes / 8)),
         format!("\na,b\n{}", "\"\n\",1\n".repeat(bytes / 6)),
         format!("\n{}", "\n".repeat(bytes)),
         format!("\n{}", ",".repeat(bytes)),

@@ -16,7 +16,7 @@ use store::random;
 
 use super::results::flag;
 use super::submit::accept;
-use super::{checking, data_limits, long_integers, missing_inputs, reuse, stored_file};
+use super::{checking, data_limits, doubts, long_integers, missing_inputs, reuse, stored_file};
 use crate::api::extract::ApiClient;
 use crate::api::idempotency::{Origin, Submission};
 use crate::api::{packages, retention};
@@ -60,7 +60,7 @@ pub(super) async fn submit(
                 .into(),
         ));
     }
-    let (found, files) = find(app, &origin.client, &request).await?;
+    let (found, files) = find(app, &origin.client, body, &request).await?;
     let file_bytes: u64 = found.files.values().sum();
     let seed = u64::from_le_bytes(random::bytes());
     let earlier = request.reuse.clone();
@@ -102,6 +102,7 @@ pub(super) async fn submit(
 async fn find(
     app: &App,
     client: &ApiClient,
+    body: &Value,
     request: &ProgramRequest,
 ) -> Result<(Found, ReadableFiles), ApiError> {
     let reader = Reader::NewJob(client.owner());
@@ -111,6 +112,11 @@ async fn find(
     let mut found = Found::default();
     packages::find(app, client, &request.packages, &mut found, &mut files).await?;
     found.files = files.sizes();
+    if let Source::File(hash) = request.source
+        && request.language != Language::Wasm
+    {
+        found.code = Some(read_program(files.get(hash)?, request.language).await?);
+    }
     if let Some(dataset) = request.items {
         let view = app.storage.dataset(dataset, client.viewer()).await?;
         let view = view.ok_or_else(|| {
@@ -120,12 +126,12 @@ async fn find(
             ))
         })?;
         missing_inputs::check_items(app, dataset).await?;
+        let code = match &request.source {
+            Source::Code(code) => code,
+            Source::File(_) => found.code.as_deref().unwrap_or_default(),
+        };
+        doubts::check(&view, body, request.language, code)?;
         found.data = Some((view.items, view.bytes));
-    }
-    if let Source::File(hash) = request.source
-        && request.language != Language::Wasm
-    {
-        found.code = Some(read_program(files.get(hash)?, request.language).await?);
     }
     Ok((found, files))
 }

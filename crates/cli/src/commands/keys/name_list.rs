@@ -7,8 +7,8 @@
 use std::fs::File;
 use std::path::Path;
 
-use datasets::{DatasetError, Header, Options, Totals};
-use http_api::{ColumnType, DataFormat, DatasetSummary};
+use datasets::{CellType, DatasetError, Header, Options, Totals};
+use http_api::{DataFormat, DatasetSummary};
 use serde_json::Value;
 
 use super::gradebook;
@@ -132,7 +132,7 @@ impl NameListArgs {
         let columns = local_table::read(file, &table, |_| Ok(()))?
             .columns
             .into_iter();
-        table.types = columns.map(|it| (it.name, ColumnType::Text)).collect();
+        table.types = columns.map(|it| (it.name, CellType::Text)).collect();
         let (rows, summary) = read(file, &table)?;
         let has_headings = |row: &Row| {
             filled(row).count() > 1 && filled(row).any(|it| is_heading(it) || is_name_heading(it))

@@ -16,16 +16,16 @@ pub(crate) struct InputArgs {
     /// Make one item for each combination of values: a list like shape=flat,round, or a range like angle=0..15..0.5 (START..STOP[..STEP], with both ends), or a logarithmic one like rate=1e-4..0.1..x10. The last varies fastest (repeatable)
     #[arg(long, value_name = "NAME=VALUES", conflicts_with = "input")]
     pub(super) grid: Vec<String>,
-    /// Input format: csv, ndjson, json, xlsx, parquet, lines, or files to make each file one item [default: detected from the name and content]
+    /// Input format: csv, ndjson, json, xlsx, parquet, lines, grid, or files to make each file one item [default: detected from the name and content]
     #[arg(long)]
     format: Option<String>,
     /// A column whose cells are paths; each file is sent with its row (repeatable)
     #[arg(long, value_name = "NAME")]
     pub(super) file_column: Vec<String>,
-    /// Column types, like zip:text,price:number (also boolean, date) [default: inferred]
+    /// Column types, like zip:text,price:number (also decimal-comma, boolean, date, day-first, month-first; repeatable) [default: inferred]
     #[arg(long)]
-    types: Option<String>,
-    /// Line number of the header row, or none [default: detected]
+    types: Vec<String>,
+    /// Line number of the header row, lines like 1-2 if a row of units follows it, or none [default: detected]
     #[arg(long, value_name = "LINE")]
     header: Option<String>,
     /// Cell separator: one character, or tab [default: detected]
@@ -40,12 +40,18 @@ pub(crate) struct InputArgs {
     /// Rows with too few cells: fill them with null, or reject them [default: reject]
     #[arg(long, value_name = "POLICY")]
     ragged: Option<String>,
-    /// A last row of totals: skip it, or keep it as an item [default: reject]
+    /// Rows of totals: skip them, keep them as items, or skip only some lines, like 5,9 [default: reject]
     #[arg(long, value_name = "POLICY")]
     totals: Option<String>,
-    /// The file's own mark for missing values, such as '***' or -999; such cells become null
+    /// The cells that a merged cell covers: fill them with its value, or leave them empty
+    #[arg(long, value_name = "POLICY")]
+    merged: Option<String>,
+    /// Accept files whose columns differ; each item has the columns of its own file
+    #[arg(long)]
+    pub(super) mixed_columns: bool,
+    /// The file's own mark for missing values, such as '***' or -999; such cells become null (repeatable)
     #[arg(long, value_name = "TEXT", allow_hyphen_values = true)]
-    missing: Option<String>,
+    missing: Vec<String>,
     /// Read the list under this key of a JSON object, such as features or data.rows
     #[arg(long, value_name = "KEY")]
     list: Option<String>,
@@ -72,7 +78,8 @@ impl InputArgs {
         Ok(ReadOptions {
             format: format
                 .map_err(|error| Failure::usage(format!("--format {error}, {FILES_FORMAT}")))?,
-            types: self.types.clone(),
+            name: None,
+            types: (!self.types.is_empty()).then(|| self.types.join(",")),
             header: self.header.clone(),
             delimiter: self.delimiter.clone(),
             sheet: self.sheet.clone(),
@@ -82,7 +89,9 @@ impl InputArgs {
             ragged: self.ragged.clone(),
             totals: self.totals.clone(),
             missing: self.missing.clone(),
+            merged: self.merged.clone(),
             list: self.list.clone(),
+            doubts: Vec::new(),
         })
     }
 }

@@ -107,33 +107,10 @@ fn lacks_in(path: &Path) -> bool {
     }
 }
 
-/// Adds the format that a file's extension implies. Without one, the format is detected from the content.
+/// Adds a file's name, from which the reader takes a format that is not given.
 pub(super) fn options_for(path: &Path, options: &ReadOptions) -> ReadOptions {
-    let name = path.file_name().and_then(|name| name.to_str());
-    let name = name.unwrap_or_default().to_lowercase();
-    let name = name.trim_end_matches(".gz").trim_end_matches(".zst");
-    let ReadOptions {
-        types,
-        header,
-        delimiter,
-        quote,
-        ragged,
-        totals,
-        missing,
-        ..
-    } = options;
-    let is_table = [types, header, delimiter, quote, ragged, totals, missing]
-        .iter()
-        .any(|it| it.is_some());
-    let implied = match name.rsplit_once('.').map_or("", |(_, extension)| extension) {
-        "csv" | "tsv" => Some(DataFormat::Csv),
-        "ndjson" | "jsonl" => Some(DataFormat::Ndjson),
-        "json" => Some(DataFormat::Json),
-        "txt" | "log" if !is_table => Some(DataFormat::Lines),
-        _ => None,
-    };
     ReadOptions {
-        format: options.format.or(implied),
+        name: path.file_name().map(|name| name.to_string_lossy().into()),
         ..options.clone()
     }
 }

@@ -22,24 +22,11 @@ const HEAD_BYTES: usize = 1 << 20;
 pub(super) type Cells<'a> = BTreeMap<String, &'a RawValue>;
 
 pub(super) fn options_of(options: &ReadOptions) -> Result<Options, DatasetError> {
-    let format = options.format.map(|format| format.to_string());
-    let pairs = [
-        ("format", &format),
-        ("types", &options.types),
-        ("header", &options.header),
-        ("delimiter", &options.delimiter),
-        ("sheet", &options.sheet),
-        ("encoding", &options.encoding),
-        ("quote", &options.quote),
-        ("comment", &options.comment),
-        ("ragged", &options.ragged),
-        ("totals", &options.totals),
-        ("missing", &options.missing),
-        ("list", &options.list),
-    ];
-    let given = pairs.into_iter();
-    let given = given.filter_map(|(name, value)| Some((name, value.as_deref()?)));
-    Options::from_query(given, MAX_ITEM_BYTES)
+    let parameters = options.parameters();
+    let pairs = parameters
+        .iter()
+        .map(|(name, value)| (*name, value.as_str()));
+    Options::from_query(pairs, MAX_ITEM_BYTES)
 }
 
 /// Passes the JSON text of each item to `each`, until that returns an error.

@@ -14,6 +14,7 @@ use percent_encoding::percent_decode_str;
 use serde_json::json;
 
 use super::directory::files_in;
+use super::joined_tables::JoinedTables;
 use super::local_table::{self, Cells};
 use crate::connection::upload::{FileError, Pieces};
 use crate::job::advice;
@@ -48,6 +49,7 @@ pub(super) fn read(
     output: &Path,
     options: &Options,
     pieces: &mut Pieces<'_>,
+    joined: &mut JoinedTables,
 ) -> Result<Table, Failure> {
     let mut table = Table::default();
     let parts = find(paths, output, &mut table)?;
@@ -66,21 +68,16 @@ pub(super) fn read(
         };
         push_all(&mut rows, pieces)?;
         table.rows += read.items;
-        let (first, columns) = first.get_or_insert_with(|| (&part.path, read.columns.clone()));
+        joined.add(&part.path, read.format, &read.columns, &read.doubts);
+        first.get_or_insert(read.columns);
         let path = part.path.display();
-        let mut both = columns.iter().chain(&read.columns);
-        let differ = both.find(|it| !columns.contains(it) || !read.columns.contains(it));
-        let differ = differ.map(|column| {
-            let (name, first) = (&column.name, first.display());
-            format!("the column {name} is missing or has another type, here or in {first}")
-        });
-        for note in read.notes.into_iter().chain(differ) {
+        for note in read.notes {
             if table.notes.len() < MAX_NOTES && !table.notes.iter().any(|it| it.ends_with(&note)) {
                 table.notes.push(format!("{path}: {note}"));
             }
         }
     }
-    let (_, own) = first.ok_or_else(|| {
+    let own = first.ok_or_else(|| {
         let path = paths[0].display();
         Failure::message(format!("{path} has no Parquet rows that can be read"))
     })?;
@@ -221,6 +218,7 @@ fn partition_columns(parts: &[Part], unselected: &[(String, String)]) -> Vec<Col
     let column = |name: &String| Column {
         name: name.clone(),
         kind: kinds.get(name).copied().unwrap_or(ColumnType::Text),
+        is_empty: false,
     };
     names.into_iter().map(column).collect()
 }

@@ -4,7 +4,7 @@ use std::fs::File;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::path::Path;
 
-use datasets::Options;
+use datasets::{CellType, Options};
 use http_api::{Column, ColumnType};
 use sdk::ReadOptions;
 
@@ -38,7 +38,7 @@ pub(super) fn notes(
     columns: &[Column],
     csv: Option<(&Path, &ReadOptions)>,
 ) -> Vec<String> {
-    let note = |Column { name, kind }: &Column| {
+    let note = |Column { name, kind, .. }: &Column| {
         let (path, options) =
             csv.filter(|_| *kind != ColumnType::Text && is_used(templates, name))?;
         let options = local_table::options_of(options).ok()?;
@@ -77,9 +77,7 @@ fn changed_cell(path: &Path, mut options: Options, column: &str) -> Option<Strin
     };
     let (mut values, mut changed) = (Vec::new(), None);
     read(&options, &mut |hash, _| values.push(hash))?;
-    options
-        .types
-        .extend([(column.to_owned(), ColumnType::Text)]);
+    options.types.extend([(column.to_owned(), CellType::Text)]);
     let mut values = values.into_iter();
     read(&options, &mut |hash, text| {
         if values.next() != Some(hash) && changed.is_none() && !text.is_empty() {

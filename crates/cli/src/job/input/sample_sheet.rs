@@ -6,8 +6,8 @@ use std::io;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 
-use datasets::DatasetError;
-use http_api::{ColumnType, DatasetSummary, UploadLimits};
+use datasets::{CellType, DatasetError};
+use http_api::{DatasetSummary, UploadLimits};
 use sdk::{Client, ReadOptions};
 use serde_json::json;
 use shared::ids::Digest32;
@@ -182,7 +182,9 @@ fn read_items(
 ) -> Result<(Vec<String>, DatasetSummary), FileError> {
     let read = |text_columns: &[String]| {
         let mut options = local_table::options_of(options)?;
-        let types = text_columns.iter().map(|it| (it.clone(), ColumnType::Text));
+        // Lines have no columns, whatever the file's name suggests.
+        options.name.take_if(|_| text_columns.is_empty());
+        let types = text_columns.iter().map(|it| (it.clone(), CellType::Text));
         options.types = types.chain(options.types).collect();
         let mut items = Vec::new();
         let summary = local_table::read(file, &options, |item| {

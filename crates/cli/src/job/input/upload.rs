@@ -3,11 +3,12 @@
 use std::io::{self, Read};
 use std::path::Path;
 
-use http_api::{Column, DataFormat, DatasetItems, DatasetView, UploadLimits};
+use http_api::{Column, DataFormat, DatasetItems, DatasetView, Doubt, UploadLimits};
 use sdk::{CallError, Client, ReadOptions};
 use shared::ids::{DatasetId, Digest32};
 use ureq::http::Method;
 
+use super::joined_tables::JoinedTables;
 use super::kind::{Kind, options_for};
 use super::report::{note_partition, report, report_items};
 use super::sample_sheet::Sheets;
@@ -36,6 +37,7 @@ pub(crate) struct Uploaded {
     pub(crate) items: u64,
     /// The number of columns, if the input is one table.
     pub(crate) columns: usize,
+    doubts: Vec<Doubt>,
 }
 
 impl Uploaded {
@@ -46,6 +48,21 @@ impl Uploaded {
             failed_files,
             items: dataset.items,
             columns: dataset.columns.len(),
+            doubts: dataset.doubts.clone(),
+        }
+    }
+
+    /// If the server has refused a job for a doubt about its input, names the flags and frees the dataset.
+    pub(crate) fn explain_refusal(&self, client: &Client, failure: Failure) -> Failure {
+        let is_doubt = |text: &str| {
+            (self.doubts.iter()).any(|it| text.contains(&output::one_line(&it.message)))
+        };
+        match failure {
+            Failure::Message(text) if is_doubt(&text) => {
+                discard(client, self.dataset);
+                Failure::message(advice::with_flags(&text))
+            }
+            other => other,
         }
     }
 }
@@ -59,6 +76,7 @@ impl Input {
         destination: &Destination,
     ) -> Result<Uploaded, Failure> {
         let progress = Progress::of("files");
+        let mut joined = JoinedTables::new(self.allows_mixed_columns);
         let (pieces, failed_files) = match (&self.kind, self.paths.as_slice()) {
             (Kind::Files(origin), paths) => files::upload(
                 client,
@@ -69,7 +87,7 @@ impl Input {
                 destination,
             )?,
             (Kind::SampleSheet(columns), _) => {
-                let (sheets, failed_sheets) = self.read_sheets(columns)?;
+                let (sheets, failed_sheets) = self.read_sheets(columns, &mut joined)?;
                 let (pieces, failed) = sheets.upload(client, limits, &progress, destination)?;
                 (pieces, failed_sheets + failed)
             }
@@ -77,7 +95,13 @@ impl Input {
                 let options = local_table::options_of(&self.options);
                 let options = options.map_err(|error| Failure::usage(error.to_string()))?;
                 let mut pieces = Pieces::new(Uploader::new(client, &progress));
-                let table = parquet_parts::read(paths, destination.path(), &options, &mut pieces)?;
+                let table = parquet_parts::read(
+                    paths,
+                    destination.path(),
+                    &options,
+                    &mut pieces,
+                    &mut joined,
+                )?;
                 report_items(
                     table.rows,
                     DataFormat::Parquet,
@@ -116,10 +140,11 @@ impl Input {
                 note_partition(path, &dataset);
                 return Ok(Uploaded::new(&dataset, fingerprint, 0));
             }
-            (Kind::Rows, _) => self.concatenate(client, limits, &progress)?,
+            (Kind::Rows, _) => self.concatenate(client, limits, &progress, &mut joined)?,
         };
         let options = ReadOptions {
             format: Some(DataFormat::Ndjson),
+            doubts: joined.into_doubts(),
             ..ReadOptions::default()
         };
         let dataset =
@@ -136,15 +161,19 @@ impl Input {
     }
 
     /// Reads tables with file columns. Also returns the number of tables that failed.
-    fn read_sheets(&self, columns: &[String]) -> Result<(Sheets<'_>, u64), Failure> {
+    fn read_sheets(
+        &self,
+        columns: &[String],
+        joined: &mut JoinedTables,
+    ) -> Result<(Sheets<'_>, u64), Failure> {
         let (mut sheets, mut failed) = (Sheets::default(), 0);
         let is_only = self.paths.len() == 1;
         for path in &self.paths {
-            let mut options = options_for(path, &self.options);
-            options.format = options.format.filter(|it| *it != DataFormat::Lines);
+            let options = options_for(path, &self.options);
             match sheets.add(path, path == STDIN, &options, columns) {
                 Ok(mut read) => {
                     placeholders::check_hidden(&self.templates, &read.columns)?;
+                    joined.add(path, read.format, &read.columns, &read.doubts);
                     read.notes.extend(self.placeholder_notes(
                         (path, &options),
                         read.format,
@@ -227,10 +256,11 @@ impl Input {
         client: &Client,
         limits: &UploadLimits,
         progress: &Progress,
+        joined: &mut JoinedTables,
     ) -> Result<(Vec<Digest32>, u64), Failure> {
         let mut uploader = Uploader::new(client, progress);
         let mut all = Pieces::new(Uploader::new(client, progress));
-        let (mut first, mut failed) = (None, 0);
+        let (mut has_read, mut failed) = (false, 0);
         for path in &self.paths {
             let dataset = match self.read_file(client, limits, path)? {
                 Ok((dataset, _)) => dataset,
@@ -241,20 +271,10 @@ impl Input {
                 }
             };
             report(&dataset, &format!("{}: ", path.display()));
-            if first.is_none() {
+            if !std::mem::replace(&mut has_read, true) {
                 note_partition(path, &dataset);
             }
-            let (first_path, columns) =
-                first.get_or_insert_with(|| (path, dataset.columns.clone()));
-            if columns.len() != dataset.columns.len()
-                || !columns.iter().all(|it| dataset.columns.contains(it))
-            {
-                output::err(&output::one_line(&format!(
-                    "Note: {} and {} have different columns or column types; --types sets a type for all files",
-                    first_path.display(),
-                    path.display()
-                )));
-            }
+            joined.add(path, dataset.format, &dataset.columns, &dataset.doubts);
             let (id, mut next) = (dataset.dataset.to_string(), Some(0));
             while let Some(from) = next {
                 let page: DatasetItems =
@@ -267,9 +287,9 @@ impl Input {
             }
             discard(client, dataset.dataset);
         }
-        match first {
-            Some(_) => Ok((all.finish()?, failed)),
-            None => Err(Failure::message("None of the input files could be read")),
+        match has_read {
+            true => Ok((all.finish()?, failed)),
+            false => Err(Failure::message("None of the input files could be read")),
         }
     }
 

@@ -1,8 +1,8 @@
 //! `--arg` and `--args-json`: the program's `args` object.
 
-use datasets::{may_be_version, text_note, typed_value};
+use datasets::{text_note, typed_values};
 use http_api::Args;
-use serde_json::{Value, json};
+use serde_json::json;
 
 use crate::job::{json_arg, run_notes};
 use crate::terminal::failure::Failure;
@@ -35,46 +35,67 @@ pub(super) fn read(json: Option<&str>, pairs: &[String]) -> Result<Option<Args>,
     ))
 }
 
-fn field(typed: &str) -> Result<(String, Value), Failure> {
+/// Returns the name of an `--arg`, and its value as JSON.
+fn field(typed: &str) -> Result<(String, String), Failure> {
     let (name, text) = typed.split_once('=').ok_or_else(|| {
         Failure::usage(format!(
             "--arg {typed} has no value; write --arg {typed}=VALUE"
         ))
     })?;
-    if may_be_version(text) {
-        return Err(Failure::usage(format!(
-            "--arg {typed} would lose its final zero; write --arg {name}={} for the number, or --args-json '{}' for text",
-            typed_value(text),
+    let values = typed_values(&[text]).map_err(|(_, problem)| {
+        Failure::usage(format!(
+            "--arg {typed} {problem}; write it another way, or use --args-json '{}' for text",
             json!({name: text})
-        )));
+        ))
+    })?;
+    let value = values.concat();
+    if value.starts_with('"') {
+        run_notes::print(text_note(name, text).as_slice());
     }
-    run_notes::print(text_note(name, text).as_slice());
-    Ok((name.to_owned(), typed_value(text)))
+    Ok((name.to_owned(), value))
 }
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
-
-    use super::typed_value;
+    use super::field;
 
     #[test]
-    fn arg_is_a_number_only_if_lossless() {
-        for (text, meant) in [
-            ("12", json!(12)),
-            ("-0.5", json!(-0.5)),
-            ("1e3", json!(1000.0)),
-            ("true", json!(true)),
-            ("null", json!(null)),
-            ("01234", json!("01234")),
-            ("12345678901234567", json!("12345678901234567")),
-            ("1e999", json!("1e999")),
-            (" 1", json!(" 1")),
-            ("0x10", json!("0x10")),
-            ("", json!("")),
-            ("a=b", json!("a=b")),
+    fn arg_is_read_like_a_cell() {
+        for (text, json) in [
+            ("12", "12"),
+            ("-.5", "-0.5"),
+            ("+20", "20"),
+            ("2.50", "2.50"),
+            ("1e3", "1000"),
+            ("1e30", "1e30"),
+            ("False", "false"),
+            ("null", "null"),
+            ("None", "null"),
+            ("31.01.2026", r#""2026-01-31""#),
         ] {
-            assert_eq!(typed_value(text), meant, "{text}");
+            assert_eq!(field(&format!("x={text}")).unwrap().1, json);
+        }
+        for text in [
+            "01234",
+            "12345678901234567",
+            "+4915112345678",
+            "1e999",
+            "inf",
+            "none",
+            "NA",
+            "64,128",
+            " 1",
+            "0x10",
+            "",
+            "a=b",
+        ] {
+            assert_eq!(
+                field(&format!("x={text}")).unwrap().1,
+                format!("\"{text}\"")
+            );
+        }
+        for text in ["x=01/02/2026", "x=0.12345678901234567890123"] {
+            assert!(field(text).unwrap_err().into_text().contains("--args-json"));
         }
     }
 }

@@ -1,0 +1,212 @@
+//! Tables that are in doubt. The option that a message advises must settle it, and give the right values.
+
+use super::{items, read, workbook};
+
+/// Returns the values of the last column, which no doubt may remain about.
+fn values(file: impl AsRef<[u8]>, options: &[&str]) -> String {
+    let query = Vec::from_iter(options.iter().map(|it| it.split_once('=').unwrap()));
+    let (items, summary) = read(file, &query).unwrap();
+    assert_eq!(summary.doubts, [], "{options:?}");
+    let last = |item: &String| item.rsplit(':').next().unwrap().replace('}', "");
+    Vec::from_iter(items.iter().map(last)).join(" ")
+}
+
+/// Returns the column of the only doubt, after checking that it has these words.
+fn doubted(file: impl AsRef<[u8]>, words: &[&str]) -> Option<String> {
+    let doubts = read(file, &[]).unwrap().1.doubts;
+    let [doubt] = &doubts[..] else {
+        panic!("{words:?}: {doubts:?}");
+    };
+    assert!(
+        words.iter().all(|it| doubt.message.contains(it)),
+        "{words:?}: {doubt:?}"
+    );
+    doubt.column.clone()
+}
+
+fn table(cells: &str) -> String {
+    let rows = cells.split('|').map(|cell| format!("rail;5;{cell}\n"));
+    format!("part;margin;width\n{}", rows.collect::<String>())
+}
+
+#[test]
+fn doubtful_column_is_settled_by_the_advised_option() {
+    for (cells, line, option, expected) in [
+        ("10|-|20", 3, "types=width:number", "10 null 20"),
+        ("-|-|-|20", 2, "types=width:number", "null null null 20"),
+        ("10|#DIV/0!|20", 3, "missing=#DIV/0!", "10 null 20"),
+        ("12|14|12a", 4, "types=width:text", r#""12" "14" "12a""#),
+        ("20|1,234", 3, "types=width:number", "20 1234"),
+        ("20|1.234", 3, "types=width:decimal-comma", "20 1234"),
+        ("20|+15000000", 3, "types=width:number", "20 15000000"),
+        ("$1,234.5|-$3|$-2", 2, "types=width:number", "1234.5 -3 -2"),
+        ("1.200 €|2,5 €", 2, "types=width:decimal-comma", "1200 2.5"),
+        ("612 345 678", 2, "types=width:number", "612345678"),
+        (
+            "1.234567890123456789",
+            2,
+            "types=width:number",
+            "1.234567890123456789",
+        ),
+        ("01/02/2026", 2, "types=width:day-first", r#""2026-02-01""#),
+        (
+            "01/02/2026",
+            2,
+            "types=width:month-first",
+            r#""2026-01-02""#,
+        ),
+        ("true|?|false", 3, "missing=?", "true null false"),
+    ] {
+        let column = doubted(table(cells), &[&format!("Line {line} "), option]);
+        assert_eq!(column.as_deref(), Some("width"), "{cells}");
+        assert_eq!(values(table(cells), &[option]), expected);
+    }
+    assert_eq!(
+        values(table("1|?|x"), &["missing=?", "missing=x"]),
+        "1 null null"
+    );
+    for cells in ["5 kg|12 g", "5 kg|12", "5|12k"] {
+        assert!(
+            read(table(cells), &[("types", "width:number")]).is_err(),
+            "{cells}"
+        );
+    }
+    let late = format!("{}20", "-|".repeat(2000));
+    assert!(doubted(table(&late), &["Line 2 "]).is_some());
+}
+
+#[test]
+fn ordinary_text_is_in_no_doubt() {
+    for cells in [
+        "10115|01234|n.n.",
+        "Emma|1984|Ulysses",
+        "2026-01-31|open|2026-02-01",
+        "1.png|2.png",
+        "5 kg|12 g|3 t",
+        "+49 151 123|+1 555 0100",
+    ] {
+        assert!(values(table(cells), &[]).starts_with('"'), "{cells}");
+    }
+}
+
+#[test]
+fn row_of_units_concerns_every_program() {
+    for units in [",mm,mm", "name,%,mm", ",,[mm]"] {
+        let file = format!("part,margin,width\n{units}\nrail,5,10\npost,6,20\n");
+        assert_eq!(doubted(&file, &["Line 2 seems", "header=1-2"]), None);
+        assert_eq!(values(&file, &["header=1-2"]), "10 20");
+    }
+    let doubts = read("part,margin,width\n,$,-\nrail,5,10\n", &[])
+        .unwrap()
+        .1
+        .doubts;
+    assert_eq!(doubts[0].column, None);
+    let file = "part,width\nrail,tbd\npost,20\n";
+    assert!(doubted(file, &["missing=tbd", "header=1-2"]).is_some());
+}
+
+#[test]
+fn lines_of_numbers_are_numbers_unless_lines_are_requested() {
+    assert_eq!(values("1\n+2.5\n\nNaN\n", &["name=seq.txt"]), "1 2.5 null");
+    assert_eq!(values("1\n2\n", &["format=lines"]), r#""1" "2""#);
+    assert_eq!(values("09\n10\n11\n", &[]), r#""09" "10" "11""#);
+    assert_eq!(doubted("width\n1\n2\n", &["Line 1 ", "format=csv"]), None);
+    assert_eq!(values("width\n1\n2\n", &["format=csv"]), "1 2");
+}
+
+fn sales(rows: &str) -> String {
+    format!("region,shop,sold\n{}\n", rows.replace('|', "\n"))
+}
+
+#[test]
+fn totals_are_found_wherever_they_stand() {
+    for (rows, lines) in [
+        (
+            "Mill,,10|Quay,,20|North Total,,30|,,|Hill,,5|South Total,,5|Grand Total,,35",
+            "lines 4, 7, 8,",
+        ),
+        (
+            "N,Mill,10|N,Quay,20|N,Total,30|S,Hill,5|S,Total,5",
+            "lines 4, 6,",
+        ),
+        ("Mill,,10|Quay,,20|Hill,,5|Total (EUR),,35", "line 5,"),
+        (
+            "Mill,,10|Quay,,20|Hill,,5|Total,,35|Average,,11.7",
+            "lines 5, 6,",
+        ),
+        ("Total,,35|Mill,,10|Quay,,20|Hill,,5", "line 2,"),
+        (
+            "Total North,,30|Mill,,10|Quay,,20|Total South,,5|Hill,,5",
+            "lines 2, 5,",
+        ),
+        ("Mill,,10|Quay,,20|Sub-total:,,30|Hill,,5", "line 4,"),
+    ] {
+        let error = read(sales(rows), &[]).unwrap_err().to_string();
+        assert!(
+            error.contains(lines) && error.contains("totals=skip"),
+            "{rows}: {error}"
+        );
+        assert_eq!(values(sales(rows), &["totals=skip"]), "10 20 5", "{rows}");
+    }
+    let german = "shop;sold\nMill;1.200,50\nQuay;800\nSumme Nord;2.000,50\nHill;5\n";
+    assert_eq!(values(german, &["totals=skip"]), "1200.50 800 5");
+}
+
+#[test]
+fn label_that_does_not_add_up_is_never_skipped_unasked() {
+    for file in [
+        "id,title,year\n1,Alien,1979\n2,Heat,1995\n3,Total Recall,1990\n4,Up,2009\n",
+        "grade,pupils\nGood,5\nPoor,2\nAverage,7\n",
+        "name,age\nAnn,30\nMax,30\n",
+    ] {
+        assert_eq!(items(file).len() + 1, file.lines().count());
+    }
+    let file = sales("Shell,,10|Total Energies,,20|Aral,,5|Total,,35");
+    for query in [&[][..], &[("totals", "skip")]] {
+        let error = read(&file, query).unwrap_err().to_string();
+        assert!(
+            error.contains("totals=3,5 if it has totals, or totals=5 if"),
+            "{error}"
+        );
+    }
+    assert_eq!(values(&file, &["totals=5"]), "10 20 5");
+    assert_eq!(
+        values(&file, &["totals=2,3,5"]),
+        "10 5",
+        "line 2 has no label"
+    );
+}
+
+/// Builds a sheet with the column `width`, which has these cells, as XML after `<c r="B2"`.
+fn sheet(cells: &[&str], merged: &str) -> Vec<u8> {
+    let text = |text: &str| format!(r#" t="inlineStr"><is><t>{text}</t></is>"#);
+    let mut rows = format!(
+        r#"<row r="1"><c r="A1"{}</c><c r="B1"{}</c></row>"#,
+        text("id"),
+        text("width")
+    );
+    for (line, cell) in (2..).zip(cells) {
+        rows += &format!(
+            r#"<row r="{line}"><c r="A{line}"><v>7</v></c><c r="B{line}"{cell}</c></row>"#
+        );
+    }
+    workbook(&[("S", &(rows + merged))])
+}
+
+#[test]
+fn cells_that_a_workbook_leaves_open_are_in_doubt() {
+    let ten = "><v>10</v>";
+    let file = sheet(&[ten, "><f>A3*2</f><v/>", "><f>A4*2</f><v>14</v>"], "");
+    assert!(doubted(&file, &["Line 3 has a formula", "missing=#FORMULA"]).is_some());
+    assert_eq!(values(&file, &["missing=#FORMULA"]), "10 null 14");
+
+    let file = sheet(&[ten, r#" t="str"><v>20</v>"#], "");
+    assert!(doubted(&file, &["Line 3 ", "types=width:number"]).is_some());
+    assert_eq!(values(&file, &["types=width:number"]), "10 20");
+
+    let merged = r#"<mergeCells><mergeCell ref="B2:B3"/></mergeCells>"#;
+    let file = sheet(&[ten, ">", ">", ten], merged);
+    assert!(doubted(&file, &["Line 3 has a merged", "merged=fill"]).is_some());
+    assert_eq!(values(&file, &["merged=fill"]), "10 10 null 10");
+    assert_eq!(values(&file, &["merged=empty"]), "10 null null 10");
+}
