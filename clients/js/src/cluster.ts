@@ -222,10 +222,12 @@ export class Cluster {
     content: string | URL | Blob | Items<unknown>,
     { signal = this.#options.signal, ...reading }: Reading & Abortable = {},
   ): Promise<Dataset> {
+    const path = content instanceof URL ? content.pathname : content instanceof File ? content.name : content;
+    const name = typeof path === 'string' ? path.split(/[\\/]/).at(-1) : undefined;
     if (typeof content === 'string' || content instanceof URL) content = await openFile(content);
     if (content instanceof Blob) {
       await checkSize(this.#http, 'dataset', 'The dataset', content.size, signal);
-      return createDataset(this.#http, content, reading, signal);
+      return createDataset(this.#http, content, name === undefined ? reading : { name, ...reading }, signal);
     }
     if (!isItems(content)) throw new TypeError('Items must be the path of a file, a Blob, or a list');
     return createDataset(this.#http, ndjson(content), { ...reading, format: 'ndjson' }, signal);

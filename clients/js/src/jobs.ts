@@ -148,8 +148,8 @@ export interface Submission {
 /** The server may evict uploaded files between two attempts, to free storage. */
 const MAX_ATTEMPTS = 3;
 const ABANDON_LIMIT_MS = 5_000;
-/** From 10²¹ on, JavaScript writes an exponent. Such a sum is one of magnitudes, and stays a number. */
-const EXACT_INTEGER = /^-?\d{1,21}$/;
+/** A sum with a fraction stays the nearest number, as its summands were. */
+const EXACT_INTEGER = /^-?\d+$/;
 
 /** Submits a job, and returns its id. A request in flight is awaited even if `signal` is aborted. */
 export async function submit(http: Http, submission: Submission, signal?: AbortSignal): Promise<string> {

@@ -15,10 +15,12 @@ type Bytes = Uint8Array<ArrayBuffer>;
 /** Options for parsing a file as a dataset. The server detects any that are left out. */
 export interface Reading {
   readonly format?: 'auto' | 'ndjson' | 'json' | 'csv' | 'xlsx' | 'lines' | 'parquet' | 'grid';
+  /** The file's name, whose extension implies a format. A path or a `File` has its own. */
+  readonly name?: string;
   /** Types of columns, such as `zip:text,price:number`. */
   readonly types?: string;
-  /** The line of a table's header, or `none`. */
-  readonly header?: number | 'none';
+  /** The line of a table's header, lines such as `1-2` if a row of units follows it, or `none`. */
+  readonly header?: number | `${number}-${number}` | 'none';
   /** The separator between cells: a character, or `tab`. */
   readonly delimiter?: string;
   /** The sheet of a workbook. */
@@ -31,8 +33,10 @@ export interface Reading {
   readonly comment?: string;
   /** With `fill`, rows may omit their last empty cells. */
   readonly ragged?: 'reject' | 'fill';
-  /** Whether a last row of totals is left out, or is an item. By default it is an error. */
-  readonly totals?: 'reject' | 'skip' | 'keep';
+  /** Whether rows of totals are left out or are items, or the lines to leave out. By default they are an error. */
+  readonly totals?: 'reject' | 'skip' | 'keep' | readonly number[];
+  /** Whether the cells that a merged cell covers get its value. */
+  readonly merged?: 'fill' | 'empty';
   /** The table's own mark for missing values, such as `***`. */
   readonly missing?: string;
   /** The key of the list in a JSON object, such as `features`. */

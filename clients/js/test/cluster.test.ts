@@ -126,6 +126,13 @@ void test('an aggregate without failed items throws, unless they are skipped', r
 void test('a sum that a number would round arrives as a string', real, async () => {
   const sum = new Cluster().run('return { n: item, x: 1 / 3 }', { items: [2 ** 53 - 1, 2], reducer: 'sum:n,x' });
   assert.deepEqual(await sum.result(), { n: '9007199254740993', x: 2 / 3 });
+  const long = new Cluster().run('return { n: item ? 1e21 : 1 }', { items: [true, false], reducer: 'sum:n' });
+  assert.deepEqual(await long.result(), { n: '1000000000000000000001' });
+});
+
+void test('the name of a file decides its format', real, async () => {
+  const { sample } = await new Cluster().dataset(new File(['Smith, John\nMiller, Ann\n'], 'names.txt'));
+  assert.deepEqual(sample, ['Smith, John', 'Miller, Ann']);
 });
 
 void test('a quorum job reports its checks', real, async () => {

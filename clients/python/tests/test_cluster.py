@@ -132,6 +132,15 @@ def test_aggregate_without_failed_items_raises_unless_they_are_skipped(cluster: 
 def test_sum_that_a_float_would_round_is_an_exact_integer(cluster: Cluster, tmp_path: Path) -> None:
     job = cluster.run(program(tmp_path, "return { n: item, x: 1 / 3 }"), items=[2**53 - 1, 2], reducer="sum:n,x")
     assert job.result(60) == {"n": 2**53 + 1, "x": 2 / 3}
+    assert cluster.run(program(tmp_path, "return { n: item }"), items=[1e21, 1], reducer="sum:n").result(60) == {
+        "n": 10**21 + 1
+    }
+
+
+def test_name_of_a_file_decides_its_format(cluster: Cluster, tmp_path: Path) -> None:
+    names = tmp_path / "names.txt"
+    names.write_text("Smith, John\nMiller, Ann\n")
+    assert list(cluster.dataset(names).sample) == ["Smith, John", "Miller, Ann"]
 
 
 def test_grid_is_swept_and_searched(cluster: Cluster, tmp_path: Path) -> None:

@@ -185,7 +185,7 @@ class Cluster(BaseExecutor):
 
         `reading` says how to read a file where the server would guess wrong: `types="zip:text"`, `header=3`,
         `delimiter="tab"`, `sheet="Prices"`, `format="lines"`, `encoding="cp1252"`, `quote="none"`, `comment="#"`,
-        `ragged="fill"`, `missing="***"`, `list="features"`.
+        `ragged="fill"`, `totals="skip"`, `merged="fill"`, `missing="***"`, `list="features"`.
         """
         # Called only for its checks: it raises if `replace_pools` has restricted this process to a device group of
         # another server, so that the dataset is not uploaded to this one.

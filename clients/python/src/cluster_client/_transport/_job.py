@@ -19,8 +19,8 @@ from ._reasons import Notes, reporting
 from ._results import Restorer, follow
 
 _ENDED = ("done", "failed")
-#: A longer sum is one of magnitudes, and stays a float, as in the command and the JavaScript client.
-_EXACT_INTEGER = re.compile(r"-?\d{1,21}")
+#: A sum with a fraction stays the nearest float, as its summands were.
+_EXACT_INTEGER = re.compile(r"-?\d+")
 
 
 @dataclass(frozen=True)

@@ -200,7 +200,8 @@ class Uploads:
             raise Refused(f"{problem}. Split it, or raise the server's STORAGE_MAX_BYTES", 507)
         try:
             with Path(source).open("rb") as file:
-                return _store_data(self._api, self._screened_parts(iter(lambda: file.read(PART_BYTES), b"")), reading)
+                parts = self._screened_parts(iter(lambda: file.read(PART_BYTES), b""))
+                return _store_data(self._api, parts, {"name": Path(source).name, **reading})
         except OSError as error:
             if isinstance(error, ClusterError):
                 raise
@@ -356,7 +357,7 @@ def store(api: ApiClient, content: bytes, digest: str | None = None) -> str:
 
 def _store_data(api: ApiClient, parts: Iterator[bytes], reading: Mapping[str, str]) -> DataSet:
     first = list(islice(parts, 2))
-    path = f"/api/datasets?{urlencode(reading)}"
+    path = f"/api/datasets?{urlencode(reading, errors='replace')}"
     if len(first) < 2 and sum(map(len, first)) <= _SMALL_BYTES:  # Only the upload of a file can be continued.
         response = api.send("POST", path, b"".join(first), "application/octet-stream", _READ_SECONDS)
     else:
