@@ -162,6 +162,7 @@ const SAME = [
   ['$P $T upper {} -o{.}.up ::: in/a.txt'],
   ['$P $T upper {} missing/{/} ::: in/a.txt'],
   ['chmod 750 in/a.txt; ln -s in/b.txt link; $P $T upper {} {} ::: in/a.txt link'],
+  ['ln in/a.txt twin; ln -s absent link; $P $T append {} more ::: twin link'],
   ['$P $T append {} more ::: in/a.txt new.txt'],
   ['$P $T move {} {.}.moved ::: in/*.txt'],
   [`$P "$T upper < {} > {.}.up" ::: in/*.txt data/large.bin`],

@@ -66,7 +66,7 @@ impl Staged {
     /// The error is the reason why the item fails.
     pub(super) fn commit(self) -> Result<(), String> {
         for (temporary, path) in self.written {
-            (temporary.rename(&path)).map_err(|error| unwritable(&path, &error))?;
+            (temporary.replace(&path)).map_err(|error| unwritable(&path, &error))?;
         }
         for path in self.removed {
             fs::remove_file(&path).map_err(|error| unwritable(&path, &error))?;

@@ -8,6 +8,7 @@ use serde::Deserialize;
 
 use super::changes::{Changes, Report, Staged};
 use super::journal::{EndedItem, ItemFailure, Journal, LineId, Record};
+use super::layout::Version;
 use super::printer::Printer;
 use super::receipts::Receipts;
 use super::staging;
@@ -148,8 +149,15 @@ impl Reader<'_> {
         };
         staging::uninterrupted(|| {
             record(&item)?;
-            if let Err(reason) = staged.commit() {
-                item.failure = Some(ItemFailure::Other(reason));
+            let failure = staged.commit().err().map(ItemFailure::Other);
+            let mut is_as_recorded = failure.is_none();
+            // A file with hard links is overwritten, and so gets another time than its staged content had.
+            for (path, version) in &mut item.changes {
+                let recorded = std::mem::replace(version, Version::of(path.get()));
+                is_as_recorded &= recorded == *version;
+            }
+            if !is_as_recorded {
+                item.failure = failure.or(item.failure.take());
                 record(&item)?;
             }
             Ok::<_, Failure>(())

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::{fs, io, mem};
 
+use crate::job::delivery;
 use crate::terminal::failure::Failure;
 use crate::terminal::{interrupt, output};
 
@@ -35,8 +36,8 @@ impl Temporary {
         &self.0
     }
 
-    pub(super) fn rename(self, to: &Path) -> io::Result<()> {
-        fs::rename(&self.0, to).map(|()| self.keep())
+    pub(super) fn replace(self, output: &Path) -> io::Result<()> {
+        delivery::replace(&self.0, output).map(|()| self.keep())
     }
 
     pub(super) fn keep(self) {
