@@ -3,13 +3,14 @@
 //! A result holds while nobody else has changed the item's files. The map's own changes do not count.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use shared::ids::Digest32;
 
 use super::journal::{EndedItem, Files, LineId, Record, StoredPath};
 use super::layout::{LocalFile, Version};
 use super::task::Task;
+use crate::job::delivery::FileId;
 use crate::job::input::normalised;
 
 #[derive(Debug, Default)]
@@ -146,9 +147,20 @@ fn differences<'f>(
     }
     let found = expected.into_iter().filter_map(|(key, (path, version))| {
         let present = Version::of(path);
-        (present != version).then_some((key, present))
+        (present != version && !is_own_stream(path)).then_some((key, present))
     });
     found.collect()
+}
+
+/// Returns whether a shell has redirected our output into the file, as it may into a directory that the items get.
+fn is_own_stream(path: &Path) -> bool {
+    let streams = ["/dev/stdout", "/dev/stderr"].map(Path::new);
+    FileId::of(path).is_some_and(|id| {
+        streams
+            .into_iter()
+            .filter_map(FileId::of)
+            .any(|it| it == id)
+    })
 }
 
 #[cfg(test)]

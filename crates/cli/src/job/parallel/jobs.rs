@@ -54,7 +54,9 @@ impl Map<'_> {
     ) -> Result<(), Failure> {
         staging::end_with(BEFORE_SUBMISSION.into())?;
         let ids = history::line_ids(self.tasks);
-        let (journal, history, state) = match self.interrupted(&ids)? {
+        let interrupted = self.interrupted(&ids)?;
+        let is_new = interrupted.is_none();
+        let (journal, history, state) = match interrupted {
             Some(found) => found,
             None => (self.new_journal()?, History::default(), None),
         };
@@ -90,7 +92,12 @@ impl Map<'_> {
                 .and_then(|()| printer.verdict()),
             Ok(Ending::JobEnded(failure)) => printer.print_rest(&journal).and(Err(failure)),
             Err(Failure::PipeClosed) => Err(Failure::PipeClosed),
-            Err(failure) => return Err(failure),
+            Err(failure) => {
+                if is_new && job.is_none() {
+                    journal.remove();
+                }
+                return Err(failure);
+            }
         };
         if let Some(job) = job {
             // No one is left to write the files of the other items.
