@@ -123,7 +123,7 @@ enum Part {
     Data,
     /// Programs in Python and compiled ones, beside the same without a cluster.
     Languages,
-    /// A compiled program over many files, against GNU parallel and `xargs`.
+    /// A compiled program and scripts over many files, against GNU parallel and `xargs`.
     Shell,
     /// `ClusterExecutor` on two tabs, against Dask and a process pool.
     Calls,

@@ -1,13 +1,15 @@
 //! One program over many values: `cluster map` on a tab with all cores, against its native build under GNU parallel and
 //! `xargs -P`. Each time runs from the start of the command to its end.
 
+mod scripts;
+
 use std::fs;
 use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
-use testkit::artifacts::{program, root};
+use testkit::artifacts::{program, python_wheels, root};
 use testkit::{Browser, BrowserKind, WorkerTab};
 
 use crate::browser;
@@ -33,7 +35,10 @@ impl Shell<'_> {
             .env("CLUSTER", program("cluster")?)
             .env("CLUSTER_HOST", self.host)
             .env("CLIENT_API_KEY", KEY)
-            .env("PARALLEL_HOME", self.directory);
+            .env("PARALLEL_HOME", self.directory)
+            // The first would mix the lines under `xargs`, and the second would slow native Python.
+            .env_remove("PYTHONUNBUFFERED")
+            .env_remove("PYTHONDONTWRITEBYTECODE");
         let started = Instant::now();
         let output = bash.output()?;
         let seconds = started.elapsed().as_secs_f64();
@@ -124,6 +129,10 @@ pub(crate) async fn run(setting: &Setting) -> Result<Vec<Figure>> {
         );
     }
     let cores = u32::try_from(std::thread::available_parallelism()?.get())?;
+    if !setting.is_smoke {
+        let wheels = setting.wheels.clone().map_or_else(python_wheels, Ok)?;
+        std::os::unix::fs::symlink(wheels.canonicalize()?, data.path().join("wheels"))?;
+    }
     let server = setting.server(data.path(), 1)?;
     let server = server
         .env("WORKER_MAX_CONCURRENT_JOBS", cores.to_string())
@@ -142,7 +151,11 @@ pub(crate) async fn run(setting: &Setting) -> Result<Vec<Figure>> {
         host: server.base(),
         cores,
     };
-    let figures = tokio::task::block_in_place(|| shell.measure(setting));
+    let figures = tokio::task::block_in_place(|| {
+        let mut figures = shell.measure(setting)?;
+        figures.extend(scripts::measure(&shell, setting)?);
+        Ok(figures)
+    });
     browser.close().await?;
     figures
 }

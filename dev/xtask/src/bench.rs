@@ -11,7 +11,7 @@ use devenv::artifacts::{RECOMMENDED_PYTHON, dask_directory, venv_program};
 use crate::{clients, interpreters, oldest_browsers, python_wheels, tools, wasm};
 
 /// The parts that compare with native Python.
-const PYTHON_PARTS: [&str; 7] = [
+const PYTHON_PARTS: [&str; 8] = [
     "calls",
     "cold",
     "data",
@@ -19,6 +19,7 @@ const PYTHON_PARTS: [&str; 7] = [
     "hybrid",
     "languages",
     "native",
+    "shell",
 ];
 
 #[derive(Debug, clap::Args)]
@@ -69,7 +70,7 @@ pub(crate) fn run(args: &Args) -> Result<()> {
             ensure_dask(&python)?;
         }
     }
-    if measures("native") || measures("cold") || measures("hybrid") {
+    if measures("native") || measures("cold") || measures("hybrid") || measures("shell") {
         clients::ensure()?;
         python_wheels::ensure()?;
     }
