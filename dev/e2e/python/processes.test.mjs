@@ -59,6 +59,12 @@ test('each item has its own entropy, and a seed repeats it whether or not import
   assert.equal(new Set(await printed(executor, `import multiprocessing.process\n${code}`, ['a', 'a', 'a'])).size, 1);
 });
 
+test('`os._exit` ends a process from deep within its stack', async () => {
+  const code = 'import functools, os\n@functools.cache\ndef down(n): return down(n - 1) if n else os._exit(7)\ndown(400)';
+  const run = await loadCommand(executor, commandJob(code));
+  assert.deepEqual([run().exit, run().exit], [7, 7]);
+});
+
 test('later jobs find nothing of a command', async () => {
   await printed(executor, 'import os\nos.mkdir("/tmp/left")', ['a'], { shared: { 'a/b': '' }, env: { LEFT: '1' } });
   const code = 'import os\nprint("line")\n[os.path.exists("/work"), os.path.exists("/tmp/left"), "LEFT" in os.environ]';
@@ -93,9 +99,9 @@ second[5] = ord('f')`;
 });
 
 test('an import in a function is made once, and never reaches an item that does not make it', async () => {
-  // The counter is in JavaScript, and so survives rollbacks.
-  const slow = 'import builtins, pyodide_js\npyodide_js.loads = getattr(pyodide_js, "loads", 0) + 1\nbuiltins.patched = sum(range(10 ** 6))\n';
-  const modules = { [UPLOAD]: wheel({ 'slow.py': slow }) };
+  // The counter is in JavaScript, and so survives rollbacks. `six.moves` has no file, and pandas needs it.
+  const slow = 'import builtins, pyodide_js, six.moves\npyodide_js.loads = getattr(pyodide_js, "loads", 0) + 1\nbuiltins.patched = sum(range(10 ** 6))\n';
+  const modules = { ...wheels('six'), [UPLOAD]: wheel({ 'slow.py': slow }) };
   const code = `import builtins, pyodide_js, sys
 def work(): import slow
 if sys.argv[1] == 'uses': work()

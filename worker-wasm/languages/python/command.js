@@ -5,6 +5,7 @@
 /**
  * @typedef {object} Ending What `command.py` reports.
  * @property {number} [exit]
+ * @property {boolean} [hasExited] whether `os._exit` has been called
  * @property {string} [failure] the runtime's reply, if the device is at fault
  * @property {boolean} [hasFinalizers] whether destroying the objects that are left could run code
  * @property {boolean} [hasUsedJavaScript]
@@ -224,6 +225,10 @@ class Command {
       return this.ending.exit;
     } catch (thrown) {
       if (thrown instanceof module.ExitStatus) return /** @type {{ status: number }} */ (thrown).status & 0xff;
+      // An exception cannot leave a switched stack (`stack.js`).
+      if (this.ending.hasExited) return this.ending.exit;
+      // The trampoline starts another interpreter in this executor.
+      this.restoreRealm();
       throw thrown;
     }
   }

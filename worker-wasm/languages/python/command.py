@@ -100,7 +100,7 @@ class Command:
         exec(self.code, adapter.module_of('__main__', __file__=self.path, __cached__=None, __builtins__=builtins))
 
     def _exit(self, status: int) -> NoReturn:
-        self._report()
+        self._report(exit=status & 0xFF, hasExited=True)
         _exit_at_once(status)
 
     def _report(self, **ending: object) -> None:

@@ -58,8 +58,9 @@ def _has_disabled_loggers() -> bool:
 
 
 def _is_library(spec: ModuleSpec) -> bool:
+    """Modules without a file count too, such as the built-in ones and `six.moves`."""
     location = spec.origin or next(iter(spec.submodule_search_locations or ()), '')
-    return location in ('built-in', 'frozen') or location.startswith('/lib/')
+    return location.startswith('/lib/') or not (spec.has_location or location.startswith('/'))
 
 
 class Preloads:
@@ -111,6 +112,7 @@ class Preloads:
             importlib.import_module(name)
         except BaseException:
             return False
+        imports.install()
         watcher.close()
         del vars(sys)['__getattr__']
         sys.argv = arguments
