@@ -235,9 +235,10 @@ test('NumPy draws the same numbers from source, from cached bytecode and when wa
 });
 
 test('the call trampoline with WebAssembly GC is never compiled where it would crash', async (t) => {
-  const { Module, promising } = WebAssembly;
-  t.after(() => Object.assign(WebAssembly, { Module }, promising && { promising }));
+  const { Module, promising, Suspending } = WebAssembly;
+  t.after(() => Object.assign(WebAssembly, { Module, promising, Suspending }));
   delete WebAssembly.promising;
+  delete WebAssembly.Suspending;
   let compiled = 0;
   WebAssembly.Module = new Proxy(Module, {
     construct(_, [source]) {
