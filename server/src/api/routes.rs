@@ -56,7 +56,7 @@ fn jobs_and_results() -> Vec<Route> {
                 .query(
                     "acknowledge",
                     json!({"type": "integer", "enum": [0, 1]}),
-                    "1 if the client will name the job in 'received' of POST /api/calls, which frees its results",
+                    "1 if the client will name the job in 'received' of the calls route, which frees its results",
                 )
                 .takes::<RunRequest>(json!({"code": "return 6 * args.n", "args": {"n": 7}}))
                 .repeatable()
