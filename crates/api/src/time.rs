@@ -1,11 +1,14 @@
 //! ISO 8601 timestamps.
 
 use std::fmt;
+use std::ops::Range;
 use std::str::FromStr;
 
-use chrono::{DateTime, Datelike, NaiveDate, Timelike, Utc};
 use serde::{Deserialize, Serialize};
 use shared::time::UnixMillis;
+use time::{Date, Month, UtcDateTime};
+
+const NANOS_PER_MILLI: i128 = 1_000_000;
 
 /// A time that serialises as ISO 8601 in UTC with milliseconds: `2026-01-01T00:00:00.000Z`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -19,14 +22,11 @@ pub struct NotIsoTime;
 
 impl fmt::Display for IsoTime {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // Format by hand, because the formatting code of `chrono` would enlarge the pages' WebAssembly.
-        let time = i64::try_from(self.0.0)
-            .ok()
-            .and_then(DateTime::from_timestamp_millis);
-        let time = time.unwrap_or(DateTime::<Utc>::MAX_UTC);
-        let (year, month, day) = (time.year(), time.month(), time.day());
-        let (hour, minute, second) = (time.hour(), time.minute(), time.second());
-        let milli = time.timestamp_subsec_millis();
+        // Format by hand, because the formatting code of `time` would enlarge the pages' WebAssembly.
+        let time = UtcDateTime::from_unix_timestamp_nanos(i128::from(self.0.0) * NANOS_PER_MILLI);
+        let time = time.unwrap_or(UtcDateTime::MAX);
+        let (year, month, day) = (time.year(), u8::from(time.month()), time.day());
+        let (hour, minute, second, milli) = time.as_hms_milli();
         write!(
             f,
             "{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}.{milli:03}Z"
@@ -38,13 +38,16 @@ impl FromStr for IsoTime {
     type Err = NotIsoTime;
 
     fn from_str(text: &str) -> Result<Self, NotIsoTime> {
-        let number = |at: std::ops::Range<usize>| text.get(at)?.parse::<u32>().ok();
+        let long = |at: Range<usize>| text.get(at)?.parse::<u16>().ok();
+        let short = |at| u8::try_from(long(at)?).ok();
         let millis = || {
-            let year = i32::try_from(number(0..4)?).ok()?;
-            let date = NaiveDate::from_ymd_opt(year, number(5..7)?, number(8..10)?)?;
-            let (hour, minute, second) = (number(11..13)?, number(14..16)?, number(17..19)?);
-            let time = date.and_hms_milli_opt(hour, minute, second, number(20..23)?)?;
-            u64::try_from(time.and_utc().timestamp_millis()).ok()
+            let month = Month::try_from(short(5..7)?).ok()?;
+            let date = Date::from_calendar_date(long(0..4)?.into(), month, short(8..10)?).ok()?;
+            let (hour, minute, second) = (short(11..13)?, short(14..16)?, short(17..19)?);
+            let time = date
+                .with_hms_milli(hour, minute, second, long(20..23)?)
+                .ok()?;
+            u64::try_from(time.as_utc().unix_timestamp_nanos() / NANOS_PER_MILLI).ok()
         };
         let time = Self(UnixMillis(millis().ok_or(NotIsoTime)?));
         // Format the parsed time and compare it with the input. That rejects errors which the parser above ignores,

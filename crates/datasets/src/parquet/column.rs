@@ -1,23 +1,23 @@
 //! One leaf column of a Parquet file: its levels and values for the current row, and their JSON form.
 
+use std::fmt::{self, Display};
 use std::io::Write;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
-use chrono::{DateTime, NaiveDateTime};
 use http_api::{Column as ColumnView, ColumnType};
 use parquet::basic::{ConvertedType, LogicalType, TimeUnit, Type as Physical};
 use parquet::column::reader::{ColumnReader, ColumnReaderImpl, get_column_reader};
 use parquet::data_type::DataType;
 use parquet::schema::types::{ColumnDescPtr, ColumnDescriptor};
+use time::UtcDateTime;
 
 use super::pages::Pages;
 use crate::error::DatasetError;
 use crate::json::{INFINITY, NEGATIVE_INFINITY};
 use crate::string::write_text;
 
-const NANOS_PER_SECOND: i128 = 1_000_000_000;
-const NANOS_PER_DAY: i128 = 86_400 * NANOS_PER_SECOND;
+const NANOS_PER_DAY: i128 = 86_400 * 1_000_000_000;
 /// The Julian day of 1970-01-01. INT96 timestamps count Julian days.
 const JULIAN_EPOCH: i128 = 2_440_588;
 /// The most digits that 128 bits hold.
@@ -290,13 +290,22 @@ impl Column {
     }
 }
 
+/// Formats a time of day with as many groups of three decimals as it needs.
+fn time_of_day(time: UtcDateTime) -> impl Display {
+    let (hour, minute, second, nanos) = time.as_hms_nano();
+    fmt::from_fn(move |f| {
+        write!(f, "{hour:02}:{minute:02}:{second:02}")?;
+        match nanos {
+            0 => Ok(()),
+            _ if nanos.is_multiple_of(1_000_000) => write!(f, ".{:03}", nanos / 1_000_000),
+            _ if nanos.is_multiple_of(1_000) => write!(f, ".{:06}", nanos / 1_000),
+            _ => write!(f, ".{nanos:09}"),
+        }
+    })
+}
+
 fn write_integer(number: i128, kind: Kind, json: &mut Vec<u8>) -> Option<()> {
-    let time = |unit: i128| -> Option<NaiveDateTime> {
-        let nanos = number.checked_mul(unit)?;
-        let seconds = nanos.div_euclid(NANOS_PER_SECOND).try_into().ok()?;
-        let rest = nanos.rem_euclid(NANOS_PER_SECOND).try_into().ok()?;
-        Some(DateTime::from_timestamp(seconds, rest)?.naive_utc())
-    };
+    let time = |unit: i128| UtcDateTime::from_unix_timestamp_nanos(number.checked_mul(unit)?).ok();
     match kind {
         Kind::Plain | Kind::Unsigned | Kind::Decimal { scale: 0 } => write!(json, "{number}"),
         Kind::Decimal { scale } => {
@@ -313,10 +322,10 @@ fn write_integer(number: i128, kind: Kind, json: &mut Vec<u8>) -> Option<()> {
         Kind::Time { unit } if !(0..=NANOS_PER_DAY).contains(&number.checked_mul(unit)?) => {
             return None;
         }
-        Kind::Time { unit } => write!(json, "\"{}\"", time(unit)?.time()),
+        Kind::Time { unit } => write!(json, "\"{}\"", time_of_day(time(unit)?)),
         Kind::Timestamp { unit, is_utc } => {
             let (time, zone) = (time(unit)?, if is_utc { "Z" } else { "" });
-            write!(json, "\"{}T{}{zone}\"", time.date(), time.time())
+            write!(json, "\"{}T{}{zone}\"", time.date(), time_of_day(time))
         }
         Kind::Text | Kind::Uuid | Kind::Half | Kind::Unsupported(_) => return None,
     }
