@@ -24,6 +24,8 @@ const FLAGS: &[&str] = &[
     "--disable-sync",
     "--no-default-browser-check",
     "--no-first-run",
+    // A window that no test uses would take two thirds of the CPU time of a start.
+    "--no-startup-window",
     "--mute-audio",
     "--password-store=basic",
     "--window-size=1280,900",
@@ -39,7 +41,6 @@ pub(crate) fn prepare(command: &mut Command, profile: &Path) -> Address {
         // Chromium refuses to run as root with its own process sandbox.
         command.arg("--no-sandbox");
     }
-    command.arg("about:blank");
     Address::Announced("DevTools listening on ")
 }
 
