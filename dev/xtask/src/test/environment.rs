@@ -14,7 +14,7 @@ const INHERITED: &[&str] = &[
     // The build. With other values, the test runner would compile everything again.
     "CARGO*", "RUST*", "NEXTEST_*", "AR", "CC", "CFLAGS", "PKG_CONFIG*", "LD_LIBRARY_PATH",
     // The programs that tests start, and the kernels that OpenBLAS may use on this processor.
-    "CHROMIUM", "FIREFOX", "WEBKIT_DRIVER", "WPE_DRIVER", "PYENV_*", "OPENBLAS_*",
+    "CHROMIUM", "FIREFOX", "WEBKIT_DRIVER", "WPE_DRIVER", "CPYTHON_TESTS", "PYENV_*", "OPENBLAS_*",
     // The way to package registries.
     "PIP_*", "NPM_CONFIG_*", "CONDA*", "MAMBA_*", "HF_*", "*_PROXY", "SSL_CERT_*", "*_CA_BUNDLE", "NODE_EXTRA_CA_CERTS",
 ];
