@@ -61,7 +61,7 @@ test('WebAssembly modules use only supported features', async () => {
   const wabt = await loadWabt();
   const validate = (bytes) => wabt.readWasm(new Uint8Array(bytes), { ...features, check: true });
   validate(JSON.parse(/var program = (\[[^\]]+\])/.exec(read(join(root, 'worker-wasm/pages/floor.js')))[1]));
-  for (const file of find('dist/worker_bg-*.wasm', 'dist/unpacker_bg-*.wasm')) validate(readFileSync(file));
+  for (const file of find('dist/worker_bg-*.wasm', 'dist/unpacker_bg-*.wasm', 'worker-wasm/libm/libm.wasm')) validate(readFileSync(file));
   assert.throws(() => validate(wabt.parseWat('', '(module (func (param externref)))').toBinary({}).buffer));
 });
 
