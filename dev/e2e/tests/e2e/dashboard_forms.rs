@@ -233,7 +233,7 @@ async fn first_program_is_kept_runs_once_and_is_gone_after_its_deletion() -> Res
         .await?;
     page.fill("#code", "return args.a + args.b").await?;
     page.fill("#args", r#"{"a": 2, "b": 40}"#).await?;
-    page.click("#gallery button").await?;
+    page.click("#gallery li:nth-child(8) button").await?;
     page.click("dialog [value=no]").await?;
 
     page.evaluate(
