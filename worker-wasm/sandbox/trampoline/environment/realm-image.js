@@ -27,7 +27,9 @@ const [hasMember, addMember] = [WeakSet.prototype.has, WeakSet.prototype.add].ma
 function unnamedObjects() {
   const iterators = [[], '', new Map(), new Set()].map((it) => it[Symbol.iterator]());
   const functions = [async () => {}, function* () {}, async function* () {}];
-  const helpers = [Reflect.get(iterators[0], 'drop')?.call(iterators[0], 0), Reflect.get(G, 'Iterator')?.from?.({ next() {} })];
+  // Older browsers lack these two.
+  const [drop, wrap] = [Reflect.get(iterators[0], 'drop'), Reflect.get(Reflect.get(G, 'Iterator') ?? {}, 'from')];
+  const helpers = [drop?.call(iterators[0], 0), wrap?.({ next() {} })];
   return [...iterators, ...functions, ...helpers, ''.matchAll(/^/g), crypto.subtle];
 }
 
