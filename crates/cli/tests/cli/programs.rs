@@ -290,7 +290,7 @@ fn map_uploads_input_and_survives_a_broken_results_stream() {
     let read = &server.requests("post /api/datasets")[0];
     assert_eq!(
         read.line,
-        "post /api/datasets?name=in.csv&types=zip%3atext"
+        "post /api/datasets?name=in%2ecsv&types=zip%3atext"
     );
     let pieces: Value = serde_json::from_slice(&read.body).unwrap();
     assert_eq!(

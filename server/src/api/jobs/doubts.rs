@@ -111,6 +111,7 @@ fn item_use(code: &str, language: Language, columns: &[String]) -> ItemUse {
     for parameters in entries {
         let (name, rest) = split_word(parameters);
         let list = rest.split(')').next().unwrap_or_default();
+        let list = list.split("=>").next().unwrap_or_default();
         let is_pattern = name.is_empty() && list.starts_with('{');
         if list.contains("**") || list.contains("...") || is_pattern && list.contains('[') {
             return ItemUse::Unknown;
@@ -209,10 +210,10 @@ fn javascript_parameters(code: &str) -> Option<Vec<&str>> {
         (Some((_, function)), _) => function,
         (None, Some((before, _))) => &code[before.trim_end_matches(is_in_word).len()..],
         (None, None) => {
-            // A script may also return its function, or export it as CommonJS does.
-            let is_body = !["export", "return function", "return async", "return ("]
-                .iter()
-                .any(|it| code.contains(it));
+            // A body that does not name the item may return a function, which is called with it.
+            let has_function = code.contains("=>") || code.contains("function");
+            let is_body = !code.contains("export")
+                && (!has_function || occurrences(code, "item").next().is_some());
             return is_body.then(Vec::new);
         }
     };
@@ -264,7 +265,7 @@ mod tests {
     fn javascript_is_spared_only_if_it_takes_other_columns() {
         for code in [
             "return 1",
-            "return item.margin * 2",
+            "return (item.margin * 2)",
             "const { margin } = item;\nreturn margin",
             "// Doubles a row.\nexport default (row) => row.margin * 2;",
             "export default row => ({ ...row, twice: row['margin'] * 2 });",
@@ -287,6 +288,7 @@ mod tests {
             "export default ({ part, ...rest }) => Object.values(rest);",
             "export default (r) => { for (const k in r) if (k != 'part') f(r[k]); };",
             "export default wrap(score);",
+            "return row => Object.values(row);",
             "module.exports = (row) => row.margin;",
         ] {
             assert!(is_refused(Language::Javascript, code, &json!({})), "{code}");
