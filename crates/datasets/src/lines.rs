@@ -79,6 +79,9 @@ impl<'f> Lines<'f> {
     }
 }
 
+/// Takes a line's number and text, and returns whether to continue.
+type Visit<'v> = dyn FnMut(u64, &[u8]) -> Result<bool, DatasetError> + 'v;
+
 /// Reads the `lines` format: each non-blank line becomes a string item, without trailing whitespace. Unless that format
 /// was requested, a text that has only numbers gives numbers, as a column would.
 pub(crate) fn read(
@@ -87,7 +90,7 @@ pub(crate) fn read(
     options: &Options,
     mut items: Items<'_>,
 ) -> Result<DatasetSummary, DatasetError> {
-    let each = |visit: &mut dyn FnMut(u64, &[u8]) -> Result<bool, DatasetError>| {
+    let each = |visit: &mut Visit<'_>| {
         let mut lines = Lines::new(Text::open(file, encoding)?, options.max_item_bytes);
         while let Some(line) = lines.next()? {
             let text = line.text.trim_ascii_end();

@@ -159,7 +159,9 @@ fn read_rows(
     // By default, `infer` searches for totals only if it meets a label, which saves most tables a pass.
     let skipped = match options.totals {
         Totals::Reject => Vec::new(),
-        _ => totals::lines_to_skip(table, layout.last_line, &options.totals)?,
+        Totals::Skip | Totals::Keep | Totals::Lines(_) => {
+            totals::lines_to_skip(table, layout.last_line, &options.totals)?
+        }
     };
     if !skipped.is_empty() {
         let lines = totals::listed(&skipped);

@@ -280,7 +280,8 @@ impl Inference {
         }
     }
 
-    /// Text is in doubt if half of its cells have another type, or if all others are one mark that is no word, such as a dash.
+    /// Text is in doubt if most of its cells have another type. If all others are one text, half are enough, and if that
+    /// is a mark such as a dash, one is.
     fn doubt_about_text(&self) -> Option<(Example, Cause)> {
         if self.with_unit > 1 && 2 * self.with_unit > self.seen {
             return self.first.clone().zip(Some(Cause::Unit));
@@ -299,7 +300,8 @@ impl Inference {
         let fits = may_be_missing(&odd.text)
             || as_requested(&odd.text, Kind::Plain, requested).readings & self.usual != 0;
         let is_word = String::from_utf8_lossy(&odd.text).starts_with(char::is_alphabetic);
-        (2 * self.typed >= self.seen || !odd.has_others && !is_word).then(|| {
+        let is_one_mark = !odd.has_others && (2 * self.typed == self.seen || !is_word);
+        (2 * self.typed > self.seen || is_one_mark).then(|| {
             (
                 Example::new(odd.line, &odd.text),
                 Cause::OddCell { kind, fits },

@@ -79,7 +79,7 @@ fn doubtful_column_is_settled_by_the_advised_option() {
 fn ordinary_text_is_in_no_doubt() {
     for cells in [
         "10115|01234|n.n.",
-        "Emma|1984|Ulysses",
+        "Emma|1984|Ulysses|2666",
         "2026-01-31|open|2026-02-01",
         "1.png|2.png",
         "5 kg|12 g|3 t",

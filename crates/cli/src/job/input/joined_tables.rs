@@ -89,9 +89,9 @@ impl JoinedTables {
             } else {
                 *kind
             };
-            let advice = match format {
-                DataFormat::Parquet => "add --mixed-columns if its type may differ".to_owned(),
-                _ => format!("set types={name}:{typed} or types={name}:text for all files"),
+            let advice = match format == DataFormat::Parquet {
+                true => "add --mixed-columns if its type may differ".to_owned(),
+                false => format!("set types={name}:{typed} or types={name}:text for all files"),
             };
             let message = format!(
                 "The column '{name}' has the type {earlier} in {}, but {kind} in {}; {advice}",

@@ -57,13 +57,13 @@ impl Uploaded {
         let is_doubt = |text: &str| {
             (self.doubts.iter()).any(|it| text.contains(&output::one_line(&it.message)))
         };
-        match failure {
-            Failure::Message(text) if is_doubt(&text) => {
-                discard(client, self.dataset);
-                Failure::message(advice::with_flags(&text))
-            }
-            other => other,
+        if let Failure::Message(text) = &failure
+            && is_doubt(text)
+        {
+            discard(client, self.dataset);
+            return Failure::message(advice::with_flags(text));
         }
+        failure
     }
 }
 
