@@ -21,6 +21,7 @@ impl Draft {
         self.has_leftovers()
             && !SHARE.iter().any(|it| self.mentions(it))
             && !self.summed_fields().any(|it| self.mentions(it))
+            && !self.compared_field().is_some_and(|it| self.mentions(it))
     }
 
     /// Refuses a sum of the example's fields that the program cannot return.
@@ -63,6 +64,12 @@ impl Draft {
         names.filter(move |it| is_summed && *it != "*")
     }
 
+    fn compared_field(&self) -> Option<&str> {
+        let has_field =
+            ["min", "max", "top", "bottom", "histogram"].contains(&&*self[Field::Reducer]);
+        has_field.then(|| self[Field::ExtremeField].trim())
+    }
+
     fn mentions(&self, word: &str) -> bool {
         let mut words =
             self[Field::Code].split(|it: char| !it.is_ascii_alphanumeric() && it != '_');
@@ -102,6 +109,14 @@ mod tests {
         assert_eq!(draft.submission().unwrap_err().field, Field::SumFields);
         draft[Field::SumFields] = "count".into();
         assert!(draft.submission().is_ok());
+    }
+
+    #[test]
+    fn program_that_returns_the_field_of_a_histogram_keeps_its_units() {
+        let mut draft = with_code("return { value: Math.random() }");
+        draft[Field::Reducer] = "histogram".into();
+        draft.mark_as_example();
+        assert!(draft.is_sharded());
     }
 
     #[test]
