@@ -252,7 +252,11 @@ mod slow {
 #[test]
 fn map_uploads_input_and_survives_a_broken_results_stream() {
     let directory = tempfile::tempdir().unwrap();
-    fs::write(directory.path().join("score.js"), "return item.zip + args.n").unwrap();
+    fs::write(
+        directory.path().join("score.js"),
+        "return item.zip + args.n",
+    )
+    .unwrap();
     fs::write(directory.path().join("in.csv"), "zip\n01\n02\n03\n").unwrap();
     let server = Routes::new(mapping);
     let args = [
