@@ -8,6 +8,10 @@ use serde_json::value::RawValue;
 
 use crate::error::DatasetError;
 
+/// JSON has no word for an infinity, so it is written as a number that is too large for a double.
+pub(crate) const INFINITY: &str = "1e999";
+pub(crate) const NEGATIVE_INFINITY: &str = "-1e999";
+
 /// Maximum number of items in the preview sample.
 const SAMPLE_ITEMS: usize = 10;
 /// Size in bytes after which no further item joins the sample.

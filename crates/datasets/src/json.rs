@@ -10,13 +10,9 @@ use http_api::DataFormat;
 use serde::de::IgnoredAny;
 
 use crate::error::{DatasetError, excerpt};
-use crate::items::Items;
+use crate::items::{INFINITY, Items, NEGATIVE_INFINITY};
 use crate::lines::Lines;
 use crate::text::Text;
-
-/// JSON has no word for an infinity, so it is written as a number that is too large for a double.
-pub(crate) const INFINITY: &str = "1e999";
-pub(crate) const NEGATIVE_INFINITY: &str = "-1e999";
 
 /// The arrangement of top-level JSON values in a file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

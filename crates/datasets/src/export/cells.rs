@@ -8,13 +8,11 @@ use serde::de::{MapAccess, Visitor};
 use serde::{Deserialize, Deserializer};
 use serde_json::value::RawValue;
 
+use crate::items::{INFINITY, NEGATIVE_INFINITY};
+
 /// Size limits of one column name, which must fit a spreadsheet cell, and of all names together.
 const MAX_NAME_BYTES: usize = 32_767;
 const MAX_NAMES_BYTES: usize = 4 << 20;
-
-/// JSON has no word for an infinity, so it is written as a number that is too large for a double.
-pub(super) const INFINITY: &str = "1e999";
-pub(super) const NEGATIVE_INFINITY: &str = "-1e999";
 
 /// One cell of a row.
 #[derive(Debug, Clone, PartialEq, Eq)]

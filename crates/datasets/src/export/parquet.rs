@@ -15,7 +15,8 @@ use parquet::file::writer::SerializedFileWriter;
 use parquet::schema::types::Type;
 use shared::limits::MAX_SAFE_INTEGER;
 
-use super::cells::{Cell, INFINITY, NEGATIVE_INFINITY, exact_double};
+use super::cells::{Cell, exact_double};
+use crate::items::{INFINITY, NEGATIVE_INFINITY};
 
 /// Memory for the buffered values of one row group.
 const GROUP_BYTES: usize = 32 << 20;

@@ -14,7 +14,7 @@ use time::UtcDateTime;
 
 use super::pages::Pages;
 use crate::error::DatasetError;
-use crate::json::{INFINITY, NEGATIVE_INFINITY};
+use crate::items::{INFINITY, NEGATIVE_INFINITY};
 use crate::string::write_text;
 
 const NANOS_PER_DAY: i128 = 86_400 * 1_000_000_000;

@@ -5,7 +5,7 @@ use super::candidates::{
 };
 use super::row::Kind;
 use super::{date, number};
-use crate::json::{INFINITY, NEGATIVE_INFINITY};
+use crate::items::{INFINITY, NEGATIVE_INFINITY};
 
 /// The words that become null among numbers, dates or booleans, in any case. Among text, `NA` may be Namibia.
 const MISSING: [&[u8]; 7] = [b"na", b"n/a", b"#n/a", b"null", b"none", b"nan", b"-nan"];
