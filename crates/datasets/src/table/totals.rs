@@ -41,6 +41,7 @@ const STATISTICS: [&str; 6] = ["min", "max", "minimum", "maximum", "median", "co
 
 /// A label is short, and in one of a row's first cells.
 const MAX_LABEL_BYTES: usize = 48;
+const MAX_LABEL_WORDS: usize = 6;
 const LABEL_CELLS: usize = 3;
 /// The number of earlier labelled rows at which the group of a subtotal may begin.
 const MAX_GROUP_STARTS: usize = 16;
@@ -66,7 +67,10 @@ fn is_among(word: &[u8], list: &[&str]) -> bool {
 }
 
 fn label_of(text: &[u8], is_first: bool) -> Option<Label> {
-    if text.len() > MAX_LABEL_BYTES || !text.iter().any(u8::is_ascii_alphabetic) {
+    if text.len() > MAX_LABEL_BYTES
+        || !text.iter().any(u8::is_ascii_alphabetic)
+        || words(text).count() > MAX_LABEL_WORDS
+    {
         None
     } else if words(text).any(|word| is_among(word, &SUMS)) {
         let before_unit = text.split(|byte| b"([".contains(byte)).next()?;

@@ -157,6 +157,7 @@ fn label_that_does_not_add_up_is_never_skipped_unasked() {
     for file in [
         "id,title,year\n1,Alien,1979\n2,Heat,1995\n3,Total Recall,1990\n4,Up,2009\n",
         "grade,pupils\nGood,5\nPoor,2\nAverage,7\n",
+        "review,stars\nGood,5\nIn sum: not worth half of its price,2\n",
         "name,age\nAnn,30\nMax,30\n",
     ] {
         assert_eq!(items(file).len() + 1, file.lines().count());
