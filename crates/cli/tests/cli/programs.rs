@@ -305,7 +305,7 @@ fn map_uploads_input_and_survives_a_broken_results_stream() {
         serde_json::from_slice(&server.requests("post /api/jobs/run")[0].body).unwrap();
     assert_eq!(
         run,
-        json!({"code": "return item.zip", "args": {"n": 2}, "items": DATASET, "name": "score.js", "timeZone": "Asia/Tokyo", "locale": "ja-JP"})
+        json!({"code": "return item.zip + args.n", "args": {"n": 2}, "items": DATASET, "name": "score.js", "timeZone": "Asia/Tokyo", "locale": "ja-JP"})
     );
 }
 
