@@ -12,7 +12,7 @@ import { SecretSearch } from './secrets.ts';
 import { Backoff, Semaphore, LinkedAbort, sleep, throwIfAborted } from './waiting.ts';
 
 /** The client submits work only to a server with the same `apiRevision`. */
-export const API_REVISION = 2;
+export const API_REVISION = 3;
 /** How long to retry a server that has never responded, whose address is probably wrong. */
 const FIRST_CONTACT_MS = 5_000;
 const RESPONSE_LIMIT_MS = 60_000;

@@ -102,9 +102,7 @@ pub use reduced::{
 pub use refusals::{Refusal, RefusalReason};
 pub use results::{ItemError, ItemsResult, RESULT_FORMATS, ResultLine, ResultsEnd};
 pub use results_summary::ResultsSummary;
-pub use revision::{
-    API_REVISION, API_REVISION_HEADER, FIRST_API_REVISION, check_revisions, check_server_revision,
-};
+pub use revision::{API_REVISION, API_REVISION_HEADER, check_revisions, check_server_revision};
 pub use run::{KnownRow, PackageList, PackageView, RedundancyName, Requires, Reuse, RunRequest};
 pub use selected::Selected;
 pub use service::{AuthCheck, Connection, CustomJobLimits, Health, ProxiesTrusted, PublicConfig};

@@ -10,9 +10,9 @@ use serde_json::Value;
 
 /// Raise it when the clients rely on something new, or must no longer be used. The Python and JavaScript clients have
 /// copies.
-pub const API_REVISION: u64 = 2;
-/// The revision of the servers and clients that state none.
-pub const FIRST_API_REVISION: u64 = 1;
+pub const API_REVISION: u64 = 3;
+/// The revision of the servers that state none.
+const FIRST_API_REVISION: u64 = 1;
 /// The request header with the client's revision.
 pub const API_REVISION_HEADER: &str = "api-revision";
 

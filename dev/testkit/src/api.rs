@@ -63,8 +63,6 @@ impl ApiClient {
     /// Creates a client of the server at `base` (origin and base path).
     pub fn new(base: impl AsRef<str>, key: impl AsRef<str>) -> Self {
         let config = ureq::Agent::config_builder()
-            // The server takes the default for the command of the first API revision.
-            .user_agent("cluster-testkit")
             .http_status_as_error(false)
             .max_redirects(0)
             .max_idle_age(MAX_IDLE)

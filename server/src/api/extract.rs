@@ -16,7 +16,7 @@ use store::blobs::{Account, BlobError, Reader};
 use tokio::sync::OwnedSemaphorePermit;
 
 use crate::api::response_budget::Requester;
-use crate::api::revision::ClientRevision;
+use crate::api::revision;
 use crate::api::stream_permit::StreamPermit;
 use crate::app::App;
 use crate::auth::client_keys::Holder;
@@ -29,7 +29,6 @@ use crate::net::proxy::Caller;
 #[derive(Debug, Clone)]
 pub(crate) struct ApiClient {
     holder: Holder,
-    revision: ClientRevision,
     /// The permit from the key's request queue.
     _permit: Option<Arc<RequestPermit>>,
 }
@@ -52,13 +51,12 @@ impl FromRequestParts<App> for ApiClient {
             return Err(slip.map_or(ApiError::UnauthorizedClient, ApiError::MistypedKey));
         };
         attempt.forgive();
-        let revision = ClientRevision::check(parts)?;
+        revision::check(parts)?;
         let claim = app.client_keys.claim_to_read(holder.owner.clone());
         Requester::Key(claim.clone()).note(parts);
         let permit = app.client_keys.queues.take(claim).await;
         Ok(Self {
             holder,
-            revision,
             _permit: permit.map(Arc::new),
         })
     }
@@ -86,11 +84,6 @@ impl ApiClient {
 
     pub(crate) const fn role(&self) -> KeyRole {
         self.holder.role
-    }
-
-    /// Returns the note for a client that seems to be of another API revision.
-    pub(crate) fn revision_note(&self) -> Option<String> {
-        self.revision.note()
     }
 
     /// Takes a stream permit from the key's quota.

@@ -19,7 +19,6 @@ async fn client_of_another_revision_can_read_but_not_submit() {
     assert_eq!(config["apiRevision"], API_REVISION);
     for (header, revision, older) in [
         (("api-revision", "1"), 1, "client"),
-        (("user-agent", "cluster-client/0.1.0"), 1, "client"),
         (("api-revision", "1000"), 1000, "server"),
     ] {
         let response = submit(&server, &[header]).await;
@@ -39,25 +38,11 @@ async fn client_of_another_revision_can_read_but_not_submit() {
 }
 
 #[tokio::test]
-async fn program_without_a_revision_is_served_and_gets_a_note_if_it_resembles_a_client() {
+async fn program_without_a_revision_is_served_whatever_it_resembles() {
     let server = TestServer::start().await;
-    let (own, key) = (API_REVISION.to_string(), "0f".repeat(16));
-    let (ureq, node) = (("user-agent", "ureq/3.5.0"), ("user-agent", "node"));
-    for (headers, has_note) in [
-        (&[("user-agent", "curl/8.5.0")][..], false),
-        (&[node], false),
-        (&[ureq, ("api-revision", &own)], false),
-        (&[ureq], true),
-        (&[node, ("idempotency-key", &key)], true),
-    ] {
-        let response = submit(&server, headers).await;
-        assert_eq!(response.status, 201, "{headers:?}");
-        let note = response.json()["note"].take();
-        let names_revision = note.as_str().map(|it| it.contains("revision 1"));
-        assert_eq!(
-            names_revision,
-            has_note.then_some(true),
-            "{headers:?}: {note}"
-        );
+    for agent in ["curl/8.5.0", "node", "ureq/3.5.0"] {
+        let response = submit(&server, &[("user-agent", agent)]).await;
+        assert_eq!(response.status, 201, "{agent}");
+        assert!(response.json()["note"].is_null(), "{agent}");
     }
 }

@@ -67,7 +67,6 @@ pub(super) async fn submit(
     let mut program = request.into_program(found, &app.jobs.limits(), seed)?;
     let (wheels, others) = program.file_bytes();
     let notes = [
-        origin.client.revision_note(),
         checking::of_program(app, body, &mut program).map(str::to_owned),
         data_limits::note(app, &program, file_bytes.saturating_sub(wheels + others)).await?,
     ];

@@ -44,7 +44,6 @@ pub(crate) async fn submit_run_js(
         adjust(&app, &mut spec).await?,
         misspelt::note(&body),
         unchecked,
-        origin.client.revision_note(),
     ];
     let notes: Vec<String> = notes.into_iter().flatten().collect();
     let note = (!notes.is_empty()).then(|| notes.join(" "));

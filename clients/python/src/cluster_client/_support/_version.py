@@ -8,7 +8,7 @@ from typing import Any
 
 RELEASE = "0.1.0"
 #: The client submits work only to a server with the same `apiRevision`.
-API_REVISION = 2
+API_REVISION = 3
 
 
 def version() -> str:
