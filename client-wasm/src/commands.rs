@@ -185,10 +185,7 @@ fn here_document(text: &str) -> String {
     while text.lines().any(|it| it == end) {
         end.push('_');
     }
-    format!(
-        "<<'{end}'\n{}\n{end}",
-        text.strip_suffix('\n').unwrap_or(text)
-    )
+    format!("<<'{end}'\n{}\n{end}", text.trim_suffix('\n'))
 }
 
 #[cfg(test)]

@@ -181,8 +181,7 @@ fn job_row(job: &JobState, now: UnixMillis) -> Row {
     let [created, updated] = [job.created_at, job.updated_at].map(|it| it.map_or(now, |it| it.0));
     let reducer = task
         .and_then(|it| it.reducer.as_ref())
-        .map(reducer)
-        .unwrap_or_default();
+        .map_or_default(reducer);
     Row {
         path: format!("api/jobs/{id}"),
         route: Route::Job(id),
@@ -190,7 +189,7 @@ fn job_row(job: &JobState, now: UnixMillis) -> Row {
         name: name.unwrap_or_else(|| format!("Job {:.8}", id.to_string())),
         state,
         owner: owner(job.key.as_deref(), condition),
-        details: joined(&[&undirected(&reducer), &task.map(access).unwrap_or_default()]),
+        details: joined(&[&undirected(&reducer), &task.map_or_default(access)]),
         outlook: outlook(condition, job.waiting.as_deref(), job.time_left_ms),
         progress: job
             .progress

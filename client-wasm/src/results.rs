@@ -80,7 +80,7 @@ impl ResultTable {
                             .map_or(grouped(index), |it| cut(&it, MAX_CELL_CHARS)),
                         inputs: input_names
                             .iter()
-                            .map(|name| input.get(name).map(|it| short(it)).unwrap_or_default())
+                            .map(|name| input.get(name).map_or_default(|it| short(it)))
                             .collect(),
                         rows: if line.error.is_some() {
                             vec![vec![Cell::Failed]]
@@ -89,10 +89,7 @@ impl ResultTable {
                         },
                         error: line.error.as_ref().map(|it| {
                             cut(&format!("{}: {}", it.kind, it.message), MAX_CELL_CHARS)
-                                + &it
-                                    .line
-                                    .map(|line| format!(" (line {line})"))
-                                    .unwrap_or_default()
+                                + &it.line.map_or_default(|line| format!(" (line {line})"))
                         }),
                     }
                 });

@@ -109,7 +109,7 @@ pub(crate) fn read_frame(
 fn check_origin(gateway: &Gateway, caller: Caller, headers: &HeaderMap) -> Result<(), ApiError> {
     let allowed = &gateway.settings.allowed_origins;
     let is_allowed = allows_origin(allowed, headers, caller);
-    is_allowed.then_some(()).ok_or(ApiError::ForeignOrigin)
+    is_allowed.ok_or(ApiError::ForeignOrigin)
 }
 
 /// Whether a page of this origin may open a socket here. A native client sends none.

@@ -114,7 +114,7 @@ pub(crate) async fn dataset(
     id: &str,
     job: Option<JobId>,
 ) -> Result<DatasetView, CallError> {
-    let query = job.map(|job| format!("?job={job}")).unwrap_or_default();
+    let query = job.map_or_default(|job| format!("?job={job}"));
     let path = format!("api/datasets/{id}{query}");
     parse_response(&fetch_text(key.into(), &path, None).await?)
 }

@@ -77,7 +77,7 @@ async fn extended(
     unit: &str,
     earlier: Option<Arc<Log>>,
 ) -> Result<Log, CallError> {
-    let mut log = earlier.map(Arc::unwrap_or_clone).unwrap_or_default();
+    let mut log = earlier.map_or_default(Arc::unwrap_or_clone);
     for LogLine { seq, shard, line } in
         api::lines(&key, &format!("api/jobs/{id}/logs?after={}", log.last_seq)).await?
     {

@@ -195,8 +195,7 @@ fn plan(draft: &Draft) -> String {
         (true, Some(shards)) => {
             let reducer = draft
                 .reducer(Field::Reducer)
-                .map(|it| jobs::reducer(&it))
-                .unwrap_or_default();
+                .map_or_default(|it| jobs::reducer(&it));
             format::joined(&[
                 &format!("Runs as {}", format::counted(shards, "shard")),
                 &reducer,

@@ -44,8 +44,7 @@ pub(crate) fn trial(store: Store, fields: Fields) -> [Element; 2] {
                         .sharding()
                         .ok()
                         .filter(|_| run.ok)
-                        .map(|it| advice(it, run.duration_ms, slots))
-                        .unwrap_or_default();
+                        .map_or_default(|it| advice(it, run.duration_ms, slots));
                     if let Some(error) = &run.error {
                         fields.errors.set_field(FieldError {
                             field: Field::Code,

@@ -3,14 +3,14 @@
 /// Extracts the key from the input, which may also be a whole `CLIENT_API_KEY=…` line from `secrets.env`.
 pub fn typed_key(text: &str) -> &str {
     let text = text.trim();
-    let text = text.strip_prefix("export ").unwrap_or(text);
+    let text = text.trim_prefix("export ");
     let value = ["CLIENT_API_KEY_MNEMONIC", "CLIENT_API_KEY"]
         .iter()
         .find_map(|name| text.strip_prefix(name)?.trim_start().strip_prefix('='));
     let value = value.unwrap_or(text).trim();
     ['"', '\'']
         .iter()
-        .find_map(|&quote| value.strip_prefix(quote)?.strip_suffix(quote))
+        .find_map(|&quote| value.strip_circumfix(quote, quote))
         .unwrap_or(value)
         .trim()
 }

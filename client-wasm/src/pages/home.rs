@@ -129,10 +129,7 @@ fn tiles(metrics: Polled<ClusterMetrics>, jobs: Polled<Page>) -> Element {
         ]
     });
     let busy = text(move || {
-        let totals = metrics
-            .get()
-            .map(|it| it.workers.totals)
-            .unwrap_or_default();
+        let totals = metrics.get().map_or_default(|it| it.workers.totals);
         Some((totals.slots_busy as f64 / totals.slots.max(1) as f64).to_string())
     });
     let speed = tile("speed", "Shards/s", |it| {

@@ -263,10 +263,7 @@ impl Jobs {
     }
 
     fn shown(self) -> Vec<Row> {
-        self.page
-            .get()
-            .map(|it| it.rows.clone())
-            .unwrap_or_default()
+        self.page.get().map_or_default(|it| it.rows.clone())
     }
 
     /// An action must not reach a job that the filter, the search or the page hides.

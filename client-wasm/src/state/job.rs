@@ -249,10 +249,7 @@ impl FollowedJob {
     }
 
     pub fn condition(&self) -> JobCondition {
-        self.state
-            .as_ref()
-            .map(|it| it.condition)
-            .unwrap_or_default()
+        self.state.as_ref().map_or_default(|it| it.condition)
     }
 
     /// Returns the Python packages that devices load for the job.

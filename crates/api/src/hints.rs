@@ -74,7 +74,7 @@ fn defined_function(line: &str) -> Option<&str> {
         text.find(|it| !is_identifier_char(it))
             .filter(|end| *end > 0)
     };
-    let line = line.strip_prefix("async ").unwrap_or(line);
+    let line = line.trim_prefix("async ");
     if let Some(rest) = line.strip_prefix("function") {
         let rest = rest.trim_start_matches([' ', '*']);
         return name_of(rest).map(|end| &rest[..end]);
@@ -84,7 +84,7 @@ fn defined_function(line: &str) -> Option<&str> {
         .find_map(|it| line.strip_prefix(it))?;
     let (name, value) = rest.split_at(name_of(rest)?);
     let value = value.trim_start().strip_prefix('=')?.trim_start();
-    let value = value.strip_prefix("async").unwrap_or(value).trim_start();
+    let value = value.trim_prefix("async").trim_start();
     let parameters = value.split("=>").next().filter(|it| it.len() < value.len());
     let is_function = value.starts_with("function")
         || parameters.map(str::trim).is_some_and(|it| {

@@ -397,7 +397,7 @@ impl TaskView {
                 name: Some(program.name.clone()),
                 items: program.data.map(|data| data.dataset.to_string()),
                 packages: (program.files.keys())
-                    .filter_map(|file| file.strip_prefix(WHEELS)?.strip_suffix(".whl"))
+                    .filter_map(|file| file.strip_circumfix(WHEELS, ".whl"))
                     .map(str::to_owned)
                     .collect(),
                 ..RunJsTask::new(&program.run, control_state, completed, failed)

@@ -113,9 +113,7 @@ impl ItemError {
         };
         // Scripts' compile errors keep this prefix for compatibility; item errors omit it.
         let message = match after_file_name(stack) {
-            Some(_) => message
-                .strip_prefix(COMPILE_ERROR_PREFIX)
-                .unwrap_or(message),
+            Some(_) => message.trim_prefix(COMPILE_ERROR_PREFIX),
             None => message,
         };
         let is_identifier_char = |it: char| it.is_alphanumeric() || matches!(it, '_' | '$');
@@ -124,7 +122,7 @@ impl ItemError {
             named.filter(|(name, _)| !name.is_empty() && name.chars().all(is_identifier_char));
         let (kind, text) = named.unwrap_or(("Error", message));
         // Chromium starts a stack with the message, which may itself contain source positions.
-        let frames = stack.strip_prefix(message).unwrap_or(stack);
+        let frames = stack.trim_prefix(message);
         let positions = JOB_FILES.iter().filter_map(|file| frames.split_once(file));
         let position = positions
             .map(|(_, position)| position)

@@ -53,7 +53,7 @@ impl Parser {
         }
         let line = String::from_utf8_lossy(line);
         let (name, value) = line.split_once(':').unwrap_or((&line, ""));
-        let value = value.strip_prefix(' ').unwrap_or(value);
+        let value = value.trim_prefix(' ');
         match name {
             "event" => value.clone_into(&mut self.event),
             "data" => self.add_data(value),

@@ -203,7 +203,7 @@ fn rustc(arguments: &[&str]) -> Result<String, BuildError> {
     if !output.status.success() {
         return Err(BuildError::Step(NAME, output.status));
     }
-    Ok(String::from_utf8_lossy(&output.stdout).into_owned())
+    Ok(String::from_utf8_lossy_owned(output.stdout))
 }
 
 fn run(step: &'static str, root: &Path, command: &mut Command) -> Result<(), BuildError> {

@@ -243,7 +243,7 @@ impl Options {
 fn format(value: &str) -> Result<DataFormat, DatasetError> {
     value.parse::<DataFormat>().map_err(|error| {
         let allowed = error.to_string();
-        let allowed = allowed.strip_prefix("must be ").unwrap_or(&allowed);
+        let allowed = allowed.trim_prefix("must be ");
         invalid_value("format", value, allowed)
     })
 }

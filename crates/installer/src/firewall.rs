@@ -260,7 +260,7 @@ fn ssh_ports() -> BTreeSet<u16> {
 /// Returns the ports that listen on non-loopback addresses, each with `tcp` or `udp`.
 fn public_ports() -> BTreeSet<(u16, String)> {
     let listed = Run::new("ss").args(["-Hlntu"]).output();
-    let listed = listed.map(|output| output.stdout).unwrap_or_default();
+    let listed = listed.map_or_default(|output| output.stdout);
     let read = |line: &str| {
         let mut words = line.split_whitespace();
         let (protocol, address) = (words.next()?, words.nth(3)?);

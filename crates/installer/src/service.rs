@@ -35,10 +35,7 @@ impl Service<'_> {
         let query = self
             .systemctl("show")
             .args(["--property=FragmentPath", "--value"]);
-        let unit = query
-            .output()
-            .map(|output| output.stdout)
-            .unwrap_or_default();
+        let unit = query.output().map_or_default(|output| output.stdout);
         let unit = unit.trim();
         let text = fs::read_to_string(unit).unwrap_or_default();
         let start = format!("ExecStart={} ", program.display());
@@ -57,10 +54,7 @@ impl Service<'_> {
         let query = self
             .systemctl("show")
             .args(["--property=MainPID", "--value"]);
-        let process = query
-            .output()
-            .map(|output| output.stdout)
-            .unwrap_or_default();
+        let process = query.output().map_or_default(|output| output.stdout);
         let running = fs::read_link(format!("/proc/{}/exe", process.trim()));
         running.is_ok_and(|running| {
             program
@@ -148,10 +142,7 @@ impl Service<'_> {
             "--no-pager",
             "--output=cat",
         ]);
-        journal
-            .output()
-            .map(|output| output.stdout)
-            .unwrap_or_default()
+        journal.output().map_or_default(|output| output.stdout)
     }
 
     fn systemctl(self, subcommand: &str) -> Run {

@@ -220,7 +220,7 @@ fn comment(source: &str) -> String {
             .to_owned();
     }
     let lines = source.lines().map_while(|line| line.strip_prefix("//"));
-    let lines = lines.map(|line| line.strip_prefix('!').unwrap_or(line).trim());
+    let lines = lines.map(|line| line.trim_prefix('!').trim());
     lines.collect::<Vec<_>>().join("\n")
 }
 

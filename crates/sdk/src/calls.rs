@@ -167,7 +167,7 @@ impl Client {
 
     pub fn key(&self) -> &str {
         let (_, value) = &self.key;
-        value.strip_prefix("Bearer ").unwrap_or(value)
+        value.trim_prefix("Bearer ")
     }
 
     /// Returns the server's limits, which it asks for once. Fails if the server has another API revision.

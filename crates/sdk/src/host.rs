@@ -107,7 +107,7 @@ impl Host {
         let bare = without_name(without_wrapping(text));
         let bare = bare.split(['?', '#']).next().unwrap_or_default();
         let bare = bare.trim_end_matches(SENTENCE);
-        let port: Option<u16> = bare.strip_prefix(':').unwrap_or(bare).parse().ok();
+        let port: Option<u16> = bare.trim_prefix(':').parse().ok();
         match port {
             Some(port) => format!("http://127.0.0.1:{port}").parse(),
             None => server_of_page(bare.trim_end_matches('/')).parse(),
@@ -195,7 +195,7 @@ impl Host {
     fn with_scheme(&self, scheme: &str, dropped_port: u16) -> String {
         let authority = self.authority();
         let dropped = format!(":{dropped_port}");
-        let authority = authority.strip_suffix(&dropped).unwrap_or(authority);
+        let authority = authority.trim_suffix(&dropped);
         format!("{scheme}://{authority}{}", self.base_path())
     }
 
@@ -285,7 +285,7 @@ fn server_of_page(address: &str) -> &str {
     let Some((server, page)) = address.rsplit_once('/') else {
         return address;
     };
-    let page = page.strip_suffix(".html").unwrap_or(page);
+    let page = page.trim_suffix(".html");
     let is_page = PAGES.iter().any(|known| known.eq_ignore_ascii_case(page));
     // In `http://client`, `client` is the host and not a page.
     if is_page && !server.ends_with('/') {

@@ -230,8 +230,7 @@ impl Http {
                 .and_then(|next| endpoint.redirect_host(next, path));
             let is_followed = self.options.follows_redirects && redirects < MAX_REDIRECTS;
             let (Some(next), Some(to), true) = (&next, to, is_followed) else {
-                let redirect_target =
-                    next.map(|next| next.strip_suffix(path).unwrap_or(&next).to_owned());
+                let redirect_target = next.map(|next| next.trim_suffix(path).to_owned());
                 return Ok(OpenResponse {
                     response,
                     endpoint,

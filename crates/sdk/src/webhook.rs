@@ -44,7 +44,7 @@ impl Webhook {
         let scheme = uri
             .scheme_str()
             .filter(|it| ["http", "https"].contains(it))?;
-        let query = uri.query().map(|it| format!("?{it}")).unwrap_or_default();
+        let query = uri.query().map_or_default(|it| format!("?{it}"));
         Some(Self {
             host: format!("{scheme}://{}", uri.authority()?).parse().ok()?,
             path_and_query: format!("{}{query}", uri.path()),

@@ -37,10 +37,7 @@ pub fn parse(text: &str) -> Result<Vec<(&str, &str)>, Malformed> {
 }
 
 fn pair(line: &str) -> Option<(&str, &str)> {
-    let (name, value) = line
-        .strip_prefix("export ")
-        .unwrap_or(line)
-        .split_once('=')?;
+    let (name, value) = line.trim_prefix("export ").split_once('=')?;
     let name = name.trim();
     let is_name = !name.is_empty() && name.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'_');
     is_name.then_some((name, unquoted(value.trim())?))
@@ -49,7 +46,7 @@ fn pair(line: &str) -> Option<(&str, &str)> {
 /// Strips surrounding quotes, which `docker run --env-file` leaves in place.
 pub fn without_quotes(value: &str) -> &str {
     let value = value.trim();
-    let inner = |quote: char| value.strip_prefix(quote)?.strip_suffix(quote);
+    let inner = |quote: char| value.strip_circumfix(quote, quote);
     let inner = inner('"').or_else(|| inner('\''));
     let is_whole = |inner: &&str| !inner.contains(['"', '\'']);
     inner.filter(is_whole).unwrap_or(value)

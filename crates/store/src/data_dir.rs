@@ -192,7 +192,7 @@ impl DataDir<'_> {
             let name = entry?.file_name();
             let time = name
                 .to_str()
-                .and_then(|name| name.strip_prefix(before)?.strip_suffix(after));
+                .and_then(|name| name.strip_circumfix(before, after));
             if let Some(time) = time {
                 return Ok(Some(time.to_owned()));
             }
@@ -348,7 +348,7 @@ fn beside(database: &Path, suffix: &str) -> PathBuf {
 /// Returns the parent directory of `path`, or `.` if it names none.
 pub fn dir_of(path: &Path) -> &Path {
     path.parent()
-        .filter(|directory| !directory.as_os_str().is_empty())
+        .filter(|directory| !directory.is_empty())
         .unwrap_or(Path::new("."))
 }
 

@@ -240,7 +240,7 @@ impl Postgres {
         let output = output.with_context(|| name.to_owned())?;
         let stderr = String::from_utf8_lossy(&output.stderr);
         ensure!(output.status.success(), "{name}: {stderr}");
-        Ok(String::from_utf8_lossy(&output.stdout).into_owned())
+        Ok(String::from_utf8_lossy_owned(output.stdout))
     }
 }
 

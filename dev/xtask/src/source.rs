@@ -45,7 +45,7 @@ fn is_generated(directory: &str) -> bool {
 }
 
 pub(crate) fn relative(path: &Path, root: &Path) -> String {
-    let path = path.strip_prefix(root).unwrap_or(path);
+    let path = path.trim_prefix(root);
     let parts = path.components();
     let parts: Vec<_> = parts
         .map(|part| part.as_os_str().to_string_lossy())

@@ -134,7 +134,7 @@ impl FromRequestParts<App> for Requester {
             return Self::of_bearer(&shown, parts, app).await;
         }
         let query = Query::<HashMap<String, String>>::try_from_uri(&parts.uri);
-        let mut query = query.map(|Query(query)| query).unwrap_or_default();
+        let mut query = query.map_or_default(|Query(query)| query);
         let invite = query.remove("invite").unwrap_or_default();
         app.invites
             .check(&invite, app.clock.wall())

@@ -29,7 +29,7 @@ pub(super) fn respond(request: &HeaderMap, hash: Digest32, bytes: Bytes) -> Resp
 
 fn start_of_range(request: &HeaderMap) -> Option<usize> {
     let range = request.get(header::RANGE)?.to_str().ok()?;
-    let start = range.strip_prefix("bytes=")?.strip_suffix('-')?;
+    let start = range.strip_circumfix("bytes=", '-')?;
     start.parse().ok()
 }
 

@@ -151,7 +151,7 @@ fn outline(job: JobId, key: &str, spec: &JobSpec, high_water: u64) -> JobOutline
         files: None,
         start_ms: spec.program().map_or(0, Program::estimated_start_ms),
         memory_mb: spec.program().and_then(|it| it.memory_mb).unwrap_or(0),
-        features: spec.program().map(|it| it.features).unwrap_or_default(),
+        features: spec.program().map_or_default(|it| it.features),
         group: spec.access().group.as_ref().map(Into::into),
         verifiers: spec.access().verify_on.as_ref().map(Into::into),
         seq: 0,

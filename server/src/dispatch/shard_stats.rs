@@ -100,7 +100,7 @@ impl ShardStats {
                 longest_ms = run_ms.max(longest_ms);
                 let has_failed = !result.has_returned();
                 self.cells.add(shard.0, run_ms, has_failed, number);
-                let doublings = (u64::BITS - run_ms.leading_zeros()) as usize;
+                let doublings = run_ms.bit_width() as usize;
                 let doublings = doublings.min(RUN_TIMES - 1);
                 if self.run_times.len() <= doublings {
                     self.run_times.resize(doublings + 1, 0);

@@ -49,18 +49,14 @@ pub(super) fn message(
                 status.uploading.len(),
             ];
             let is_short = lists.iter().all(|length| *length <= MAX_STATUS_ENTRIES);
-            is_short.then_some(()).ok_or(Violation)
+            is_short.ok_or(Violation)
         }
-        ToServer::Brief(request) => (request.jobs.len() <= MAX_BRIEFED_JOBS)
-            .then_some(())
-            .ok_or(Violation),
+        ToServer::Brief(request) => (request.jobs.len() <= MAX_BRIEFED_JOBS).ok_or(Violation),
         ToServer::Update(update) => {
             for line in &mut update.lines {
                 shared::ellipsis::truncate(line, MAX_LOG_LINE_CHARS);
             }
-            (update.lines.len() <= MAX_LOG_LINES)
-                .then_some(())
-                .ok_or(Violation)
+            (update.lines.len() <= MAX_LOG_LINES).ok_or(Violation)
         }
         ToServer::Tickets(_)
         | ToServer::Sync { .. }
@@ -73,13 +69,11 @@ pub(super) fn message(
 
 fn slots(slots: u16) -> Result<(), Violation> {
     let is_possible = (1..=MAX_SLOTS).contains(&slots);
-    is_possible.then_some(()).ok_or(Violation)
+    is_possible.ok_or(Violation)
 }
 
 fn count(entries: usize) -> Result<(), Violation> {
-    (entries <= MAX_RANGES_PER_MESSAGE)
-        .then_some(())
-        .ok_or(Violation)
+    (entries <= MAX_RANGES_PER_MESSAGE).ok_or(Violation)
 }
 
 /// Limits each range to the size of one assignment, and all together to `MAX_ATTEMPTS_PER_MESSAGE`, so that iterating

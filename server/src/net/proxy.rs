@@ -224,7 +224,7 @@ impl Authority {
             "http" => ":80",
             _ => return false,
         };
-        let without_port = |text: &str| text.strip_suffix(port).unwrap_or(text).to_owned();
+        let without_port = |text: &str| text.trim_suffix(port).to_owned();
         !self.0.is_empty() && without_port(&self.0) == without_port(authority)
     }
 }

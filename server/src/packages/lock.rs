@@ -60,7 +60,7 @@ pub(super) fn read(path: Option<&Path>) -> Result<Vec<Arc<Wheel>>, LockError> {
         .map_err(|error| error.to_string())
         .and_then(|text| parse(&text));
     wheels.map_err(|cause| LockError {
-        path: path.map(Path::to_owned).unwrap_or_default(),
+        path: path.map_or_default(Path::to_owned),
         cause,
     })
 }

@@ -94,7 +94,7 @@ impl SigningKey {
         let holds = signed
             .into_iter()
             .all(|leaf| Envelope::new(leaf).verify(&keys).is_ok());
-        holds.then_some(()).ok_or(SigningKeyError::Mismatch)
+        holds.ok_or(SigningKeyError::Mismatch)
     }
 }
 

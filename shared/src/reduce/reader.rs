@@ -176,7 +176,7 @@ impl<'a> Entry<'a> {
     fn into_found(self, reducer: &'static str) -> Result<Found<'a>, ReduceError> {
         let name = match self.name {
             Cow::Borrowed(name) => String::from_utf8_lossy(name),
-            Cow::Owned(name) => Cow::Owned(String::from_utf8_lossy(&name).into_owned()),
+            Cow::Owned(name) => Cow::Owned(String::from_utf8_lossy_owned(name)),
         };
         let number = Number::from_json(self.json);
         if number.is_none() && !is_label(self.json) {

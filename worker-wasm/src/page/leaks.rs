@@ -31,8 +31,8 @@ pub(super) fn explain(open: &[String]) -> String {
 /// Returns the kind of leak that a probe found; `None` if the entry is an error of the test itself, or names a
 /// deleted global.
 fn reach(probe: &str) -> Option<&'static str> {
-    let probe = probe.strip_prefix("frame ").unwrap_or(probe);
-    let name = probe.strip_suffix(": open").unwrap_or(probe);
+    let probe = probe.trim_prefix("frame ");
+    let name = probe.trim_suffix(": open");
     if name.contains(' ') {
         return None;
     }
@@ -94,7 +94,7 @@ mod tests {
         let names: Vec<&str> = lines
             .filter_map(|line| {
                 let (name, probe) = line.split_once(": ")?;
-                let probe = probe.strip_prefix("async ").unwrap_or(probe);
+                let probe = probe.trim_prefix("async ");
                 probe.starts_with('(').then(|| name.trim())
             })
             .collect();

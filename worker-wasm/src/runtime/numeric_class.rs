@@ -27,11 +27,7 @@ pub(crate) fn arithmetic() -> u64 {
         &settings,
         &Date::new(&0.into()).to_string(),
     );
-    hash.update(
-        JSON::stringify(&description)
-            .map(String::from)
-            .unwrap_or_default(),
-    );
+    hash.update(JSON::stringify(&description).map_or_default(String::from));
     hash.update(Uint8Array::new(&math_samples().buffer()).to_vec());
     // The processor decides the bits of a NaN in WebAssembly, and so in Python.
     hash.update((black_box(f64::INFINITY) * black_box(0.0)).to_le_bytes());

@@ -29,7 +29,7 @@ pub(crate) fn max_snapshot_bytes(spare_mb: u32) -> u64 {
 
 /// Returns the hash by which an uploaded wheel is named; `None` for any other file of a job.
 pub(crate) fn upload_hash(name: &str) -> Option<Digest32> {
-    let stem = name.strip_prefix(WHEELS)?.strip_suffix(".whl")?;
+    let stem = name.strip_circumfix(WHEELS, ".whl")?;
     stem.parse().ok()
 }
 

@@ -104,11 +104,7 @@ fn consequence(ended: &InviteRow, list: &InviteList) -> String {
         .map_or("The current link".into(), |code| {
             format!("The link {base}/j/{code}")
         });
-    let label = ended
-        .label
-        .as_ref()
-        .map(|it| format!("{it}, "))
-        .unwrap_or_default();
+    let label = ended.label.as_ref().map_or_default(|it| format!("{it}, "));
     let left = time_left(ended.expires_at.0.since(api::server_time(browser::now())));
     format!(
         "{link} ({label}{left}, used by {}) will stop working, and so will its QR code and its words. Devices that have \

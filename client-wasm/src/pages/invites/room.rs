@@ -177,7 +177,7 @@ async fn attendance(
     let Attendance {
         mut present,
         mut totals,
-    } = earlier.map(Arc::unwrap_or_clone).unwrap_or_default();
+    } = earlier.map_or_default(Arc::unwrap_or_clone);
     present.retain(|(id, _)| list.workers.iter().any(|it| it.worker_id.as_str() == id));
     for worker in list
         .workers

@@ -144,8 +144,7 @@ impl Shards {
             let error = error()?;
             let device = error
                 .worker_id
-                .map(|it| format!(" on {}", self.name_of(&it)))
-                .unwrap_or_default();
+                .map_or_default(|it| format!(" on {}", self.name_of(&it)));
             Some(match error.count {
                 1 => format!("{} {}{device}", capitalized(self.unit), grouped(shard)),
                 count => format!(
@@ -285,7 +284,7 @@ impl Shards {
 }
 
 fn with_line(message: &str, line: Option<u32>) -> String {
-    undirected(message) + &line.map(|it| format!(" (line {it})")).unwrap_or_default()
+    undirected(message) + &line.map_or_default(|it| format!(" (line {it})"))
 }
 
 fn history_chart(history: &ShardHistory, name: &str) -> Option<Element> {

@@ -170,7 +170,7 @@ fn condition_cell(condition: JobCondition) -> String {
 }
 
 fn since_cell(created_at: Option<IsoTime>) -> String {
-    format!("since {}", created_at.map(String::from).unwrap_or_default())
+    format!("since {}", created_at.map_or_default(String::from))
 }
 
 pub(super) fn control(mut args: ControlArgs, action: JobAction) -> Result<(), Failure> {

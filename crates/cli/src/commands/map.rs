@@ -99,8 +99,7 @@ pub(super) fn run(mut args: MapArgs) -> Result<(), Failure> {
             discovery::add_library_files(&args.server, &client, &mut program, first_item)
         })
         .inspect_err(|_| input::discard(&client, uploaded.dataset))?;
-    let hashes =
-        |library: &Option<Library>| library.as_ref().map(Library::hashes).unwrap_or_default();
+    let hashes = |library: &Option<Library>| library.as_ref().map_or_default(Library::hashes);
     let request = program.request.clone();
     let bookmark_for = |program: &Program| {
         let mut request = request.clone();

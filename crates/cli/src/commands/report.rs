@@ -47,10 +47,7 @@ pub(super) fn run(args: &ReportArgs) -> Result<(), Failure> {
         output::json(&serde_json::to_value(timeline).expect("a timeline serialises to JSON"));
         return Ok(());
     }
-    let sections = [
-        script.as_ref().map(calls).unwrap_or_default(),
-        devices(&timeline),
-    ];
+    let sections = [script.as_ref().map_or_default(calls), devices(&timeline)];
     output::out(&output::one_line(&timeline.verdict.text));
     for lines in sections.iter().filter(|it| it.len() > 1) {
         output::out("");

@@ -88,7 +88,7 @@ fn look_up(client: &Client, typed: &str, namesakes: Namesakes) -> Result<String,
 fn describe(jobs: &[JobView]) -> String {
     let keys = KeyColumn::of(jobs.iter().map(|it| &it.key), &[]);
     let lines = jobs.iter().map(|job| {
-        let since = job.created_at.map(String::from).unwrap_or_default();
+        let since = job.created_at.map_or_default(String::from);
         let status = job.word();
         let key = keys.labelled_cell(job.key.as_deref());
         let line = format!("{}  since {since}  {status}  {key}", job.job_id);

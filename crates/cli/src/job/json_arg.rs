@@ -24,7 +24,7 @@ pub(crate) fn read(typed: &str) -> Result<Args, Failure> {
     let text = text
         .map_err(|error| Failure::message(format!("Cannot read --args-json {typed}: {error}")))?;
     let text = text.as_deref().unwrap_or(typed);
-    let text = text.strip_prefix('\u{feff}').unwrap_or(text);
+    let text = text.trim_prefix('\u{feff}');
     let read = Args::from_text(text);
     read.or_else(|error| repaired(text).ok_or_else(|| Failure::usage(explained(text, &error))))
 }

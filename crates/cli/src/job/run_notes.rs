@@ -18,7 +18,7 @@ pub(crate) fn report(client: &Client, job: &str, state: &WithJson<JobView>) {
             vec!["the search found nothing".to_owned()]
         }
         Some(_) => Vec::new(),
-        None => RunView::of(state.result()).map(of_run).unwrap_or_default(),
+        None => RunView::of(state.result()).map_or_default(of_run),
     };
     print(&notes);
 }

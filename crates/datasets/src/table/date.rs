@@ -125,7 +125,7 @@ fn parse(text: &[u8]) -> Option<(Written, &[u8])> {
         // January 31, 2026
         let (month, rest) = month(text)?;
         let (day, rest) = number(rest.strip_prefix(b" ")?, 1..=2)?;
-        let rest = rest.strip_prefix(b",").unwrap_or(rest);
+        let rest = rest.trim_prefix(b",");
         let (year, rest) = number(rest.strip_prefix(b" ")?, 4..=4)?;
         return Some((Written::Clear(Day { year, month, day }), rest));
     }
@@ -193,7 +193,7 @@ fn month(text: &[u8]) -> Option<(u32, &[u8])> {
         |month: &[u8]| name.eq_ignore_ascii_case(month) || (name.eq_ignore_ascii_case(&month[..3]));
     let months = (1..).zip(MONTHS);
     let (number, _) = months.into_iter().find(|(_, month)| is_it(month))?;
-    Some((number, rest.strip_prefix(b".").unwrap_or(rest)))
+    Some((number, rest.trim_prefix(b".")))
 }
 
 /// The time of day that follows a date.
@@ -289,7 +289,7 @@ impl Zone {
             b"Z" | b"UTC" | b"GMT" => Some(Self::Utc),
             [sign @ (b'+' | b'-'), offset @ ..] => {
                 let (hours, rest) = offset.split_at_checked(2)?;
-                let rest = rest.strip_prefix(b":").unwrap_or(rest);
+                let rest = rest.trim_prefix(b":");
                 let (hours, _) = number(hours, 2..=2)?;
                 let minutes = match rest {
                     [] => 0,

@@ -57,7 +57,7 @@ impl Dialect {
 fn hint(start: &[u8]) -> Option<(u8, usize)> {
     let end = memchr::memchr2(b'\n', b'\r', start)?;
     let line = start[..end].trim_ascii_start();
-    let line = line.strip_prefix(b"\"").unwrap_or(line);
+    let line = line.trim_prefix(b"\"");
     let (name, rest) = line.split_at_checked(4)?;
     let line_end = match &start[end..] {
         [b'\r', b'\n', ..] => 2,

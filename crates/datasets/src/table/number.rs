@@ -50,7 +50,7 @@ pub(super) fn read(text: &[u8]) -> Option<Candidates> {
 fn unsigned(text: &[u8]) -> &[u8] {
     match text {
         [b'-' | b'+', body @ ..] => body,
-        _ => text.strip_prefix(MINUS).unwrap_or(text),
+        _ => text.trim_prefix(MINUS),
     }
 }
 
@@ -313,7 +313,7 @@ pub(super) fn write(text: &[u8], reading: u8, json: &mut Vec<u8>) {
     if body.first() == Some(&decimal) {
         json.push(b'0');
     }
-    for byte in body.strip_suffix(b".").unwrap_or(body) {
+    for byte in body.trim_suffix(b".") {
         if byte.is_ascii_digit() {
             json.push(*byte);
         } else if *byte == decimal {

@@ -306,7 +306,7 @@ impl Container {
     fn mounted(&self, path: &Path) -> Option<PathBuf> {
         let mount = self.mount(path)?;
         let rest = path.strip_prefix(&mount.destination).ok()?;
-        if rest.as_os_str().is_empty() {
+        if rest.is_empty() {
             return Some(mount.source.clone());
         }
         Some(mount.source.join(rest))
@@ -315,7 +315,7 @@ impl Container {
     fn mount(&self, path: &Path) -> Option<&Mount> {
         let mounts = self.mounts.iter();
         mounts
-            .filter(|it| path.starts_with(&it.destination) && !it.source.as_os_str().is_empty())
+            .filter(|it| path.starts_with(&it.destination) && !it.source.is_empty())
             .max_by_key(|it| it.destination.as_os_str().len())
     }
 }

@@ -48,7 +48,7 @@ impl Mark {
         let Marked { start, end } = self.find(text).ok()??;
         let lines = String::from_utf8_lossy(&text[start..end]);
         let mut words = lines.split([' ', '\n', ';']);
-        words.find_map(|word| word.strip_prefix("http://").unwrap_or(word).parse().ok())
+        words.find_map(|word| word.trim_prefix("http://").parse().ok())
     }
 
     /// Removes the marked blocks, restoring the original bytes except for the operator's later edits.

@@ -75,7 +75,7 @@ impl Nginx {
         let files: Vec<PathBuf> = dump
             .stdout
             .lines()
-            .filter_map(|line| line.strip_prefix(FILE_MARK)?.strip_suffix(':'))
+            .filter_map(|line| line.strip_circumfix(FILE_MARK, ':'))
             .map(PathBuf::from)
             .collect();
         let main = files.first().context("`nginx -T` names no files")?.clone();

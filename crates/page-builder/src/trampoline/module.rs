@@ -42,7 +42,7 @@ impl Module {
                 module.imports.push(import);
                 continue;
             }
-            let code = line.strip_prefix("export ").unwrap_or(line);
+            let code = line.trim_prefix("export ");
             let names = declared_names(code);
             if code != line {
                 ensure!(!names.is_empty(), "cannot read `{line}`");

@@ -501,7 +501,7 @@ fn device(worker: usize) -> DeviceIdentity {
 impl Row {
     fn open_of(&self, number: u32) -> RangeSetBlaze<u64> {
         let part = self.parts.get(&number);
-        part.map(|part| part.open.clone()).unwrap_or_default()
+        part.map_or_default(|part| part.open.clone())
     }
 
     fn wanted_by_others(&self, number: u32, now: Millis) -> RangeSetBlaze<u64> {

@@ -35,10 +35,7 @@ impl PendingShards {
     }
 
     pub(crate) fn memory_record(&self, shard: u64) -> MemoryRecord {
-        self.tracked
-            .get(&shard)
-            .map(|it| it.memory)
-            .unwrap_or_default()
+        self.tracked.get(&shard).map_or_default(|it| it.memory)
     }
 
     pub(crate) fn set_memory_record(&mut self, shard: u64, memory: MemoryRecord) {

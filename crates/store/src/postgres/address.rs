@@ -89,7 +89,7 @@ impl Options {
         set("dbname", dbname);
         for host in hosts.split_terminator(',') {
             let (name, port) = match host.strip_prefix('[').and_then(|it| it.split_once(']')) {
-                Some((name, port)) => (name, port.strip_prefix(':').unwrap_or(port)),
+                Some((name, port)) => (name, port.trim_prefix(':')),
                 None => host.split_once(':').unwrap_or((host, "")),
             };
             set("host", name);
@@ -136,7 +136,7 @@ impl Options {
 
     fn take(&mut self, key: &str) -> Option<String> {
         let value = self.0.remove(key)?;
-        Some(String::from_utf8_lossy(&value).into_owned())
+        Some(String::from_utf8_lossy_owned(value))
     }
 
     fn into_address(mut self) -> Result<Address, String> {

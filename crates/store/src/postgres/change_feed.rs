@@ -228,7 +228,7 @@ fn elsewhere(
     let parts = parts::of_job(connection, job)?.into_iter();
     let (own, mut others): (Vec<_>, Vec<_>) = parts.partition(|part| part.node == Some(own));
     let held: RangeSetBlaze<u64> = others.iter().flat_map(|it| it.wanted.ranges()).collect();
-    let wanted = own.first().map(|own| held & &own.open).unwrap_or_default();
+    let wanted = own.first().map_or_default(|own| held & &own.open);
     others.push(before);
     let states = own.iter().chain(&others).filter_map(|it| it.state.as_ref());
     let hit = states.filter_map(|state| reducer?.hit(state)).min();

@@ -23,7 +23,7 @@ impl<S: SqlStore> RefusalStore for S {
             let values: Params<'_> = &[
                 &refusal.invite,
                 &refusal.worker.as_ref().map_or("", WorkerId::as_str),
-                &refusal.browser.map(String::from).unwrap_or_default(),
+                &refusal.browser.map_or_default(String::from),
                 &refusal.reason.to_string(),
                 &refusal.group.as_ref().map(GroupName::as_str),
                 &refusal.detail.as_str(),

@@ -158,7 +158,7 @@ fn bare(name: &str) -> &str {
 
 /// Returns the text between the angle brackets.
 fn kind_of(text: &str) -> Option<&str> {
-    text.strip_prefix('<')?.strip_suffix('>')
+    text.strip_circumfix('<', '>')
 }
 
 fn is_kind(kind: &str, value: &Value) -> bool {

@@ -87,12 +87,9 @@ fn block(language: &str) -> Result<&'static str> {
 /// Returns the commands of the index's first table as lines for the shell. A notebook prints the value of its cell.
 fn commands() -> Result<Vec<String>> {
     let (introduction, _) = INDEX.split_once("\n## ").context("no sections")?;
-    let cells = introduction.lines().filter_map(|row| {
-        row.split(" | ")
-            .nth(1)?
-            .strip_prefix('`')?
-            .strip_suffix('`')
-    });
+    let cells = introduction
+        .lines()
+        .filter_map(|row| row.split(" | ").nth(1)?.strip_circumfix('`', '`'));
     let commands = Vec::from_iter(cells.map(|cell| match cell.split_once("; ") {
         Some((import, value)) => format!("python3 -c '{import}; print({value})'"),
         None => cell.to_owned(),

@@ -87,7 +87,7 @@ fn has(file: &File, owner: &str) -> bool {
     let in_path = file
         .path
         .split('/')
-        .any(|part| part.strip_suffix(".rs").unwrap_or(part).replace('-', "_") == owner);
+        .any(|part| part.trim_suffix(".rs").replace('-', "_") == owner);
     in_path
         || file.text.lines().any(|line| {
             let line = line.trim_start();

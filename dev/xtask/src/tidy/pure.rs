@@ -72,7 +72,7 @@ fn test_modules(files: &[File]) -> Vec<String> {
 
 /// Returns the directory of a file's submodules.
 fn below(path: &str) -> String {
-    let stem = path.strip_suffix(".rs").unwrap_or(path);
+    let stem = path.trim_suffix(".rs");
     match stem
         .strip_suffix("lib")
         .or_else(|| stem.strip_suffix("main"))

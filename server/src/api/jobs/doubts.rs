@@ -135,9 +135,9 @@ fn item_use(code: &str, language: Language, columns: &[String]) -> ItemUse {
 
 /// Classifies one mention of the item.
 fn use_between(before: &str, after: &str) -> ItemUse {
-    let after = after.strip_prefix("?.").unwrap_or(after);
+    let after = after.trim_prefix("?.");
     let key = (after.strip_prefix('[')).or_else(|| after.strip_prefix(".get("));
-    let (property, rest) = split_word(after.strip_prefix('.').unwrap_or(after));
+    let (property, rest) = split_word(after.trim_prefix('.'));
     let is_field = match key {
         Some(key) => is_literal(key),
         None => {
@@ -185,7 +185,7 @@ fn python_parameters(code: &str) -> Option<Vec<&str>> {
     /// More functions than this have no single entry point, and would make the search slow.
     const MAX_FUNCTIONS: usize = 8;
     let is_top_level = |before: &str| {
-        let before = before.strip_suffix("async ").unwrap_or(before);
+        let before = before.trim_suffix("async ");
         before.is_empty() || before.ends_with('\n')
     };
     let functions = occurrences(code, "def").filter(|(before, _)| is_top_level(before));

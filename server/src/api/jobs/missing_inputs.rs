@@ -111,7 +111,7 @@ impl Missing {
         for (name, _) in files.filter(|(_, hash)| unnamed.remove(hash)) {
             self.names.push(match name.as_str() {
                 PROGRAM_FILE => "program.wasm".to_owned(),
-                name => name.strip_prefix(WHEELS).unwrap_or(name).to_owned(),
+                name => name.trim_prefix(WHEELS).to_owned(),
             });
         }
     }

@@ -359,7 +359,7 @@ async fn download(
                 Some(data) => app.storage.dataset(data.dataset, Viewer::Admin).await?,
                 None => None,
             };
-            let input = input.map(|it| it.columns).unwrap_or_default();
+            let input = input.map_or_default(|it| it.columns);
             let file = xlsx::write(table, &input, app.storage.scratch_dir()?).await?;
             let chunks = ReaderStream::new(tokio::fs::File::from_std(file));
             (

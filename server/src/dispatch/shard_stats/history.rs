@@ -33,7 +33,7 @@ impl Sample {
         completed: u64,
     ) -> Self {
         let reducer = reducer.filter(|it| !it.keeps_rows());
-        let aggregate = reducer.map(|it| it.aggregate(state)).unwrap_or_default();
+        let aggregate = reducer.map_or_default(|it| it.aggregate(state));
         let pi = aggregate.derived.and_then(|it| it.pi_estimate);
         let pi = pi.map(|pi| ("piEstimate".to_owned(), pi));
         let fields = aggregate.fields.into_iter();

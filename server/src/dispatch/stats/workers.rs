@@ -178,7 +178,7 @@ impl WorkerStats {
                 let view = views.get(id).copied();
                 let seen_at = view.and_then(&last_seen).unwrap_or(row.last_seen);
                 WorkerMetrics {
-                    condition: view.map(&condition).unwrap_or_default(),
+                    condition: view.map_or_default(&condition),
                     ..row.metrics(id, view, seen_at, at)
                 }
             })

@@ -175,7 +175,7 @@ impl Side for Cluster {
                 run.error.as_ref().map_or("it failed", |it| &it.message),
             ));
         }
-        let returned = run.map(|run| run.return_value).unwrap_or_default();
+        let returned = run.map_or_default(|run| run.return_value);
         let numbers = state.aggregate().unwrap_or(&returned);
         Ok(Outcome {
             seconds: self.seconds(id).unwrap_or(watched),

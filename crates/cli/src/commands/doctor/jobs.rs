@@ -161,7 +161,7 @@ fn observe(client: &Client, job: &str, browsers: &mut Browsers) -> Result<Findin
         interrupt::sleep(POLL);
         let state: JobView = get(client, &format!("/api/jobs/{job}?result=none"))?;
         let JobShards { tally, .. } = get(client, &format!("/api/jobs/{job}/shards"))?;
-        let (rows, errors) = tally.map(|it| (it.workers, it.errors)).unwrap_or_default();
+        let (rows, errors) = tally.map_or_default(|it| (it.workers, it.errors));
         let outcomes = outcomes(browsers, &rows, &workers(client)?);
         if browsers.has_each_kind(&outcomes) {
             deadline = deadline.min(Instant::now() + GRACE);

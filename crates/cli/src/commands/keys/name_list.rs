@@ -214,7 +214,7 @@ impl NameListArgs {
             format!(
                 "{problem}. Its first full row is: {}. Name the column with --column HEADING, or with --column NUMBER if \
                  that row has no headings. Repeat --column to join a first and a last name",
-                widest.map(|row| shown(row)).unwrap_or_default()
+                widest.map_or_default(|row| shown(row))
             )
         })
     }

@@ -44,7 +44,7 @@ pub(super) fn print_jobs(
 
 /// Whoever cancels a job knows of its end, and a script has received the results of its calls.
 fn is_news(job: &JobState, seen: &SeenJobs) -> bool {
-    let ended_at = job.updated_at.map(|it| it.0).unwrap_or_default();
+    let ended_at = job.updated_at.map_or_default(|it| it.0);
     job.status.is_final()
         && job.control_state != ControlState::Cancelled
         && job.session_id.is_none()

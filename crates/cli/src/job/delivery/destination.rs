@@ -82,7 +82,7 @@ impl Destination {
         };
         let template = NameTemplate::new(name)
             .map_err(|problem| Failure::usage(format!("--output {problem}")))?;
-        let is_bare = parent.as_os_str().is_empty();
+        let is_bare = parent.is_empty();
         let parent = if is_bare { Path::new(".") } else { parent };
         let destination = Self::Directory(parent.to_owned(), Some(template));
         destination.check_csv(args.csv)?;
@@ -239,7 +239,7 @@ impl Destination {
             self,
             Self::Stdout(Format::Whole("csv")) | Self::File(_, Format::Whole("csv"))
         );
-        let name = self.template().map(ToString::to_string).unwrap_or_default();
+        let name = self.template().map_or_default(ToString::to_string);
         let names_csv = matches!(TableFormat::of(&name), Some(TableFormat::Delimited(_)));
         match is_csv || names_csv || csv.query().is_empty() {
             true => Ok(()),

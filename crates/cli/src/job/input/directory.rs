@@ -119,7 +119,7 @@ fn is_hidden(name: &OsStr) -> bool {
 
 /// The relative path, with `/` as the separator on every platform.
 pub(crate) fn name_in(root: &Path, path: &Path) -> String {
-    let inner = path.strip_prefix(root).unwrap_or(path);
+    let inner = path.trim_prefix(root);
     let parts = inner.iter().map(|part| part.to_string_lossy());
     parts.collect::<Vec<_>>().join("/")
 }

@@ -245,7 +245,7 @@ fn read_part(
     let (mut rows, mut added) = (BufWriter::new(tempfile::tempfile()?), None);
     let read = local_table::read(&File::open(&part.path)?, options, |row| {
         let added = added.get_or_insert_with(|| added_fields(part, keys, row));
-        writeln!(rows, "{}{added}}}", row.strip_suffix('}').unwrap_or(row))
+        writeln!(rows, "{}{added}}}", row.trim_suffix('}'))
     })?;
     let mut rows = rows.into_inner().map_err(io::Error::from)?;
     rows.rewind()?;

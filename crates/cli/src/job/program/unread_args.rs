@@ -63,7 +63,7 @@ fn names_at<'c>(before: &'c str, after: &'c str) -> Option<Vec<&'c str>> {
     let rest =
         after.trim_start_matches(|it: char| is_in_name(it) || it == ',' || it.is_whitespace());
     let rest = rest.strip_prefix('}')?.trim_start();
-    let rest = rest.strip_prefix(')').unwrap_or(rest).trim_start();
+    let rest = rest.trim_prefix(')').trim_start();
     rest.starts_with(['=', '{']).then(Vec::new)
 }
 

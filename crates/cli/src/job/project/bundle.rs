@@ -153,12 +153,9 @@ pub(super) fn run(
     let metafile = fs::read(metafile).unwrap_or_default();
     let metafile: Metafile = serde_json::from_slice(&metafile).unwrap_or_default();
     let inputs = metafile.inputs.keys();
-    let used = Vec::from_iter(inputs.filter_map(|it| {
-        it.split_once(&*random)?
-            .1
-            .strip_prefix('/')?
-            .strip_suffix(".js")
-    }));
+    let used = Vec::from_iter(
+        inputs.filter_map(|it| it.split_once(&*random)?.1.strip_circumfix('/', ".js")),
+    );
     let mut globals = Globals::default();
     globals.add(text.unwrap_or_default(), true);
     for path in metafile.inputs.keys().filter(|it| !it.contains(&*random)) {

@@ -27,7 +27,7 @@ pub(super) fn resolve(node_modules: &Path, specifier: &str) -> Option<PathBuf> {
     }
     let patterns = exports.iter().filter_map(|(pattern, entry)| {
         let (start, end) = pattern.split_once('*')?;
-        let matched = key.strip_prefix(start)?.strip_suffix(end)?;
+        let matched = key.strip_circumfix(start, end)?;
         Some(((start.len(), end.len()), matched, entry))
     });
     let (_, matched, entry) = patterns.max_by_key(|(lengths, ..)| *lengths)?;

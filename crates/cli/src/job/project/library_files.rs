@@ -186,7 +186,7 @@ fn model_path(address: &str) -> Option<&str> {
 /// Package, version and path of an address on a CDN: a known one, or any host with paths like `[npm/]NAME@VERSION/PATH`.
 fn cdn_path(address: &str) -> Option<(&str, &str, &str)> {
     let (_, path) = address.strip_prefix("https://")?.split_once('/')?;
-    let rest = path.strip_prefix("npm/").unwrap_or(path);
+    let rest = path.trim_prefix("npm/");
     let (name, path) = exports::split_package(rest)?;
     let prefix = address.strip_suffix(rest)?;
     match name.rsplit_once('@') {

@@ -84,7 +84,7 @@ pub(super) fn sites(
 
 fn snippets(text: &[u8]) -> Vec<(String, Vec<Line>)> {
     let named = parse(text).into_iter().filter_map(|line| {
-        let name = line.name().strip_prefix('(')?.strip_suffix(')')?;
+        let name = line.name().strip_circumfix('(', ')')?;
         Some((name.to_owned(), line.block?))
     });
     named.collect()

@@ -151,7 +151,7 @@ impl Reader<'_> {
                 _ => word.push(byte),
             }
         }
-        String::from_utf8_lossy(&word).into_owned()
+        String::from_utf8_lossy_owned(word)
     }
 
     fn bare(&mut self) -> String {
@@ -164,7 +164,7 @@ impl Reader<'_> {
             let marker = marker.to_owned();
             return self.here_document(&marker);
         }
-        String::from_utf8_lossy(&word).into_owned()
+        String::from_utf8_lossy_owned(word)
     }
 
     /// Reads a heredoc, up to the line that starts with `marker`.

@@ -130,7 +130,7 @@ impl Reader<'_> {
                 _ => word.push(byte),
             }
         }
-        String::from_utf8_lossy(&word).into_owned()
+        String::from_utf8_lossy_owned(word)
     }
 
     /// Reads an unquoted word. The brace of `${name}` is part of the word.
@@ -147,7 +147,7 @@ impl Reader<'_> {
                 word.extend(self.next());
             }
         }
-        String::from_utf8_lossy(&word).into_owned()
+        String::from_utf8_lossy_owned(word)
     }
 
     fn skip_line(&mut self) {

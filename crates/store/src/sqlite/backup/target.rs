@@ -83,7 +83,7 @@ fn remove_abandoned(directory: &Path) -> io::Result<()> {
 fn is_draft(name: &str) -> bool {
     let random = name
         .strip_prefix(DRAFT)
-        .map(|rest| rest.strip_suffix("-journal").unwrap_or(rest));
+        .map(|rest| rest.trim_suffix("-journal"));
     random.is_some_and(|random| {
         random.len() == DRAFT_RANDOM && random.bytes().all(|byte| byte.is_ascii_alphanumeric())
     })

@@ -81,10 +81,7 @@ impl Holder {
         if input.write_all(b"\n").is_ok() && output.read_exact(&mut [0]).is_ok() {
             return Ok(Some(Self(child)));
         }
-        let error = child
-            .wait_with_output()
-            .map(|it| it.stderr)
-            .unwrap_or_default();
+        let error = child.wait_with_output().map_or_default(|it| it.stderr);
         let error = String::from_utf8_lossy(&error);
         match REFUSALS.iter().any(|it| error.to_lowercase().contains(it)) {
             true => Err(error.trim().to_owned()),

@@ -44,7 +44,7 @@ impl Reasons {
         let (mut file, mut bytes) = (File::open(&self.log)?, Vec::new());
         file.seek(SeekFrom::Start(self.skipped))?;
         file.read_to_end(&mut bytes)?;
-        Ok(String::from_utf8_lossy(&bytes).into_owned())
+        Ok(String::from_utf8_lossy_owned(bytes))
     }
 }
 
