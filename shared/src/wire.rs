@@ -37,7 +37,7 @@ pub struct ProtocolVersion(pub u16);
 impl ProtocolVersion {
     /// The version that this build speaks. A change to a leaf, a message or the interface of the runtime bundles needs
     /// a new one. `Hello` and `Bye` keep their layout, so that a page of another version is told to reload.
-    pub const CURRENT: Self = Self(4);
+    pub const CURRENT: Self = Self(5);
 }
 
 /// Attempts `first .. first + count` of one leaf.
