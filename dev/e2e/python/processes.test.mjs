@@ -110,6 +110,17 @@ print(hasattr(builtins, 'patched'), 'slow' in sys.modules, pyodide_js.loads)`;
   assert.deepEqual(lines, ['True True 1\n', 'True True 2\n', 'True True 2\n', 'True True 2\n', 'False False 2\n', 'True True 3\n']);
 });
 
+test("an import reads the settings in its item's files and working directory", async () => {
+  const library = 'import os\nsum(range(10 ** 6))\nvalue = open("settings").read() if os.path.exists("settings") else "default"\n';
+  const modules = { [UPLOAD.replace(/a{64}/, 'e'.repeat(64))]: wheel({ 'configured.py': library }) };
+  const code = 'import os, sys\nos.chdir(sys.argv[1])\nimport configured\nprint(configured.value, end="")';
+  for (const directory of ['.', 'inner']) {
+    const run = await loadCommand(executor, commandJob(code, { modules }));
+    const values = ['a', 'b', 'c'].map((text) => run([directory], { [`${directory}/settings`.replace('./', '')]: text }).stdout);
+    assert.deepEqual(values, ['a', 'b', 'c']);
+  }
+});
+
 test('an import that depends on its process is made by each item', async () => {
   const pause = 'sum(range(10 ** 5))\n';
   const members = {
@@ -132,6 +143,17 @@ print(arguments.value, variable.value, draws.value)`;
   assert.ok(results.every((it) => '/work/made' in it.written));
 });
 
+test("a preloaded library that uses NumPy's generator keeps the script's seed", async () => {
+  const upload = { [UPLOAD.replace(/a{64}/, 'd'.repeat(64))]: wheel({ 'sampler.py': 'import numpy.random\nsum(range(10 ** 6))\n' }) };
+  const code = `import sys
+import numpy as np
+if sys.argv[1] != 'none': np.random.seed(int(sys.argv[1]))
+import sampler
+print(np.random.randint(1000))`;
+  const lines = await printed(await startExecutor(), code, ['none', 'none', '0', '1'], { modules: { ...wheels('numpy'), ...upload } });
+  assert.deepEqual(lines.slice(2), ['684\n', '37\n']);
+});
+
 test('a preloaded library logs as it would after the set-up of logging', async () => {
   const library = 'import logging\nsum(range(10 ** 5))\nlog = logging.getLogger(__name__)\n';
   const modules = { [UPLOAD.replace(/a{64}/, 'c'.repeat(64))]: wheel({ 'quiet.py': library, 'chatty.py': `${library}log.info("loaded")` }) };
@@ -140,6 +162,56 @@ logging.config.dictConfig({'version': 1, 'handlers': {'all': {'class': 'logging.
 import quiet, chatty
 quiet.log.info('used')`;
   assert.deepEqual(await printed(executor, code, ['a', 'b', 'c'], { modules }), Array(3).fill('loaded\nused\n'));
+});
+
+test("a library that configures logging does not override the script's earlier call", async () => {
+  const modules = { [UPLOAD.replace(/a{64}/, 'f'.repeat(64))]: wheel({ 'eager.py': 'import logging\nsum(range(10 ** 6))\nlogging.basicConfig()\n' }) };
+  const code = 'import logging\nlogging.basicConfig(filename="log", level="INFO")\nimport eager\nlogging.info("done")';
+  const run = await loadCommand(executor, commandJob(code, { modules }));
+  assert.deepEqual([run(), run(), run()].map((it) => it.written), Array(3).fill({ '/work/log': 'INFO:root:done\n' }));
+});
+
+test('an import sees what the script has done before it, and the script sees nothing of it until then', async () => {
+  const library = `import builtins, json, os, string, sys, warnings
+sum(range(10 ** 6))
+seen = [os.cpu_count(), type(sys.stdout).__name__, json.JSONEncoder.item_separator, json.dumps('é'), sys.modules.get('optional', 0)]
+warnings.simplefilter('always', UserWarning)
+builtins.marked = string.Template.marked = True
+`;
+  const modules = { [UPLOAD.replace(/a{64}/, '1'.repeat(64))]: wheel({ 'observer.py': library }) };
+  const code = `import builtins, io, json, os, string, sys, warnings
+marks = lambda: [hasattr(it, 'marked') for it in (builtins, string.Template)]
+before = marks()
+exec(sys.argv[1])
+import observer
+print(before, marks(), observer.seen, [it[0] for it in warnings.filters if it[2] is UserWarning], file=sys.__stdout__)`;
+  const steps = [
+    'os.cpu_count = lambda: 99', 'sys.stdout = io.StringIO()', 'json.JSONEncoder.item_separator = ";"', 'sys.modules["optional"] = None',
+    'warnings.simplefilter("error", UserWarning)', 'json._default_encoder.ensure_ascii = False',
+  ];
+  for (const step of steps) {
+    const [first, second] = await printed(executor, code, [step, step], { modules });
+    const [plain, preloaded, changed] = await printed(executor, code, ['', '', step], { modules });
+    assert.notEqual(first, plain, step);
+    assert.deepEqual([second, preloaded, changed], [first, plain, first], step);
+  }
+});
+
+test('an ordinary script keeps its preloads of pandas', async () => {
+  const code = `import argparse, pathlib, re, sys
+def main():
+    parser = argparse.ArgumentParser()
+    parser.add_argument('path', type=pathlib.Path)
+    path = parser.parse_args().path
+    assert re.match('a', path.read_text(), re.I | re.M)
+    executed = []
+    sys.addaudithook(lambda event, _: event == 'exec' and executed.append(event))
+    import pandas as pd
+    print(pd.read_csv(path).groupby('a').b.sum().to_csv(), len(executed) < 100)
+main()`;
+  const run = await loadCommand(await startExecutor(), commandJob(code, { modules: wheels('numpy', 'pandas', 'python_dateutil', 'pytz', 'six') }));
+  const lines = [1, 2, 3].map((number) => run(['in'], { in: `a,b\nx,${number}\n` })).map((it) => it.error ?? it.stdout + it.stderr);
+  assert.deepEqual(lines, ['a,b\nx,1\n False\n', 'a,b\nx,2\n True\n', 'a,b\nx,3\n True\n']);
 });
 
 test('references between Python and JavaScript end with their item', async () => {

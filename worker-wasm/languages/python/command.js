@@ -17,7 +17,7 @@
  * @property {number} entry the address of the Python object that runs an item
  * @property {InterpreterImage | undefined} image
  * @property {MappedFiles} mapped
- * @property {string[]} missed the paths that preloaded imports have looked for
+ * @property {string[]} missed the paths that preloaded imports have looked for in vain
  * @property {number} fileBytes
  */
 
@@ -33,6 +33,9 @@ function bytesFromSeed([a, b, c, counter]) {
   };
 }
 
+/** @type {(python: Pyodide, path: string) => boolean} */
+const isAbsent = ({ FS }, path) => !FS.analyzePath(path, true).exists;
+
 class Command {
   streams = new StandardStreams();
   choice = new PreloadChoice();
@@ -43,6 +46,8 @@ class Command {
   /** The running item's arguments and seed, as JSON. */
   item = '';
   itemEntropy = seededByte;
+  /** @type {Set<number>} The addresses of the watched dictionaries that have been written to. */
+  writtenDictionaries = new Set();
   /** Whether the interpreter cannot be rolled back, so that the next item needs another executor. */
   isSpent = false;
 
@@ -73,13 +78,13 @@ class Command {
 
   /** The `Host` of `command.py`. */
   processHost() {
-    /** @type {() => { position: number }[]} */
-    const openFiles = () => this.python.FS.streams.filter((/** @type {any} */ it) => it?.fd > 2 && it.isWrite);
+    const dictionaries = new DictionaryWatcher(this.python._module, this.writtenDictionaries);
     return {
       item: () => this.item,
       report: (/** @type {string} */ ending) => void (this.ending = JSON.parse(ending)),
-      has_open_files: () => openFiles().length > 0,
-      written_bytes: () => [...this.streams.output.map((it) => it.size), ...openFiles().map((it) => it.position)].reduce((sum, it) => sum + it),
+      has_open_files: () => this.python.FS.streams.some((/** @type {any} */ it) => it?.fd > 2 && it.isWrite),
+      watch_dictionaries: (/** @type {string} */ addresses) => dictionaries.watch(addresses),
+      take_written_dictionaries: () => dictionaries.takeWritten(),
       elapsed_ms: () => this.now(),
       use_spare_entropy: (/** @type {boolean} */ isSpare) => void (this.entropy.source = isSpare ? fixedBytes() : this.itemEntropy),
     };
@@ -94,6 +99,7 @@ class Command {
   prepare() {
     const { python, files, script } = this;
     this.loaded?.restore();
+    this.writtenDictionaries.clear();
     mountCommandFiles(python, this.settings, Object.entries(jsonOf(files[PATHS_FILE])).map(([path, name]) => [path, files[name]]));
     this.streams.connect(python);
     const mapped = new MappedFiles(python);
@@ -108,7 +114,7 @@ class Command {
     stop();
     const entry = script.seal();
     const image = this.loaded && InterpreterImage.take(python, this.loaded);
-    return { entry, image, mapped, missed: [...missed], fileBytes: bytesBelow(python.FS.root) };
+    return { entry, image, mapped, missed: [...missed].filter((path) => isAbsent(python, path)), fileBytes: bytesBelow(python.FS.root) };
   }
 
   /**
@@ -148,7 +154,9 @@ class Command {
       const itemMs = this.now() - began;
       const { imports, hasUsedJavaScript, failure } = this.ending;
       if (hasUsedJavaScript && !this.restoreRealm()) this.isSpent = true;
-      if (failure === undefined && this.choice.dropUnused(imports)) {
+      // The item's own imports would have found such a file.
+      const hasMissedFile = prepared.missed.some((path) => !isAbsent(this.python, path));
+      if (failure === undefined && this.choice.dropUnused(hasMissedFile ? [] : imports)) {
         this.interpreter.verdict.take(null);
         this.prepared = undefined;
         continue;
@@ -175,6 +183,7 @@ class Command {
     const { changed } = image?.files ?? new FileJournal(python);
     mountCommandFiles(python, line, [...own]);
     changed.clear();
+    this.writtenDictionaries.clear();
     streams.reset(own.get(line.stdin ?? '')?.bytes());
     const { missed, listed, stop } = watchLookups(python);
     entropy.source = this.itemEntropy = bytesFromSeed(seed);
@@ -192,7 +201,6 @@ class Command {
         return `!${JSON.stringify([`OutputTooLarge: the script printed more than ${MAX_STREAM_BYTES >> 20} MiB; check it for an endless loop`, ''])}`;
       }
       if (answer[0] !== '=') return answer;
-      const isAbsent = (/** @type {string} */ path) => !FS.analyzePath(path, true).exists;
       const bytesOf = (/** @type {Uint8Array} */ bytes) => JSON.parse(host.bytesJson(bytes));
       const [stdout, stderr] = output.map((it) => bytesOf(it.buffer.subarray(0, it.size)));
       return answer + JSON.stringify({
@@ -200,8 +208,8 @@ class Command {
         stdout,
         stderr,
         written: Object.fromEntries(writtenPaths(python, changed).map((path) => [path, bytesOf(FS.readFile(path))])),
-        removed: [...own.keys()].filter(isAbsent),
-        missed: [...new Set([...missed, ...missedByImports])].filter(isAbsent).slice(0, MAX_LOOKUPS),
+        removed: [...own.keys()].filter((path) => isAbsent(python, path)),
+        missed: [...new Set([...missed, ...missedByImports])].filter((path) => isAbsent(python, path)).slice(0, MAX_LOOKUPS),
         // The import system lists each directory on `sys.path`.
         listed: [...listed].filter((path) => !this.ending.searched.includes(path.slice(0, -1))),
       });

@@ -49,7 +49,7 @@ class Command:
 
     def begin(self, host: Host) -> None:
         """Gives the interpreter what all items' processes start with."""
-        self.host, self.preloads = host, preloads.Preloads(host)
+        self.host, self.preloads = host, preloads.Preloads(host, give_up=lambda: self._exit(1))
         sys.stdin = _standard_stream(0, 'r', 'stdin', errors='surrogateescape')
         sys.stdout = _standard_stream(1, 'w', 'stdout', errors='surrogateescape')
         sys.stderr = _standard_stream(2, 'w', 'stderr', errors='backslashreplace', buffering=1)
@@ -94,6 +94,7 @@ class Command:
         has_finalizers = self._image_has_finalizers or self.host.has_open_files() or shutdown.item_has_finalizers()
         self._report(exit=code if has_flushed else shutdown.FLUSH_FAILED, hasFinalizers=has_finalizers)
         if has_finalizers:
+            self.preloads.close()
             shutdown.prepare_finalization()
 
     def _run_script(self) -> None:

@@ -54,3 +54,33 @@ class PreloadChoice {
     return true;
   }
 }
+
+/** Tells `module_state.py` which dictionaries have been written to. Its callback ends with the image that has it. */
+class DictionaryWatcher {
+  /** @type {number | undefined} */
+  id;
+
+  /**
+   * @param {any} module
+   * @param {Set<number>} written gets their addresses
+   */
+  constructor(module, written) {
+    this.module = module;
+    this.written = written;
+  }
+
+  /** @param {string} addresses */
+  watch(addresses) {
+    const { module, written } = this;
+    /** @type {(event: number, address: number) => number} */
+    const callback = (_, address) => (written.add(address >>> 0), 0);
+    this.id ??= module._PyDict_AddWatcher(module.addFunction(callback, 'iiiii'));
+    for (const address of addresses.match(/\d+/g) ?? []) module._PyDict_Watch(this.id, Number(address));
+  }
+
+  takeWritten() {
+    const addresses = [...this.written].join(' ');
+    this.written.clear();
+    return addresses;
+  }
+}

@@ -1,6 +1,7 @@
 """Imports that are made once for all items of a command. `preloads.js` chooses them.
 
-A preloaded module is hidden until an item imports it, so the item shows whether it would have loaded that module too.
+The image has a preloaded import with its changes to the other modules undone. If an item makes that import, and finds
+those modules as they were before it, the changes are made again. Otherwise the item runs again without the preload.
 """
 
 import importlib
@@ -9,28 +10,30 @@ import os
 import sys
 from collections.abc import Callable
 from importlib.machinery import ModuleSpec
+from pathlib import Path
 from types import ModuleType
-from typing import NamedTuple, Protocol
+from typing import NamedTuple, NoReturn, Protocol
 
-from . import early, imports, seeding
+from . import early, imports, module_state, seeding
 
 type Surroundings = tuple[dict[str, str], list[str]]
 
-_ABSENT = object()
+#: No library passes this to a generator, so a library that seeds one is noticed.
+_SEED = 0x9E3779B9
 
 
-class Host(Protocol):
+class Host(module_state.Host, Protocol):
     """The functions of `command.js` that concern imports."""
 
     def elapsed_ms(self) -> float: ...
-    def written_bytes(self) -> int: ...
     def use_spare_entropy(self, is_spare: bool, /) -> None: ...
 
 
 class _Preload(NamedTuple):
     key: str
-    #: The imported module, and those that it has loaded.
-    modules: dict[str, ModuleType]
+    #: The names of the imported module, and of those that it has loaded.
+    modules: set[str]
+    changes: list[module_state.Change]
     after: Surroundings
 
 
@@ -47,14 +50,13 @@ def _enter(surroundings: Surroundings) -> None:
 
 
 def _key(spec: ModuleSpec) -> str:
-    return json.dumps([spec.name, spec.origin, _surroundings()], default=str)
+    return json.dumps([spec.name, spec.origin, Path.cwd(), _surroundings()], default=str)
 
 
-def _has_disabled_loggers() -> bool:
-    """`logging.config` disables the loggers that exist, which would include those of hidden modules."""
-    logging = sys.modules.get('logging')
-    loggers = logging.root.manager.loggerDict.values() if logging else ()
-    return any(getattr(it, 'disabled', False) for it in loggers)
+def _untracked() -> list[object]:
+    """The runtime and the import system change during every import. The rest is in a preload's key, or never read."""
+    own = (it for name, it in sys.modules.items() if name.partition('.')[0] in (__package__, '_frozen_importlib'))
+    return [*own, os.environ, vars(os.environ)['_data'], sys.path, sys.argv]
 
 
 def _is_library(spec: ModuleSpec) -> bool:
@@ -66,30 +68,31 @@ def _is_library(spec: ModuleSpec) -> bool:
 class Preloads:
     """Its `load` executes the modules of a command's process."""
 
-    def __init__(self, host: Host) -> None:
+    def __init__(self, host: Host, give_up: Callable[[], NoReturn]) -> None:
+        """`give_up` ends an item that cannot use a preload."""
         self._host = host
+        self._give_up = give_up
         #: The item's imports of libraries, without those that they have caused, as `MadeImport` of `preloads.js`.
         self.made: list[tuple[str, float]] = []
-        #: By the name of the imported module.
-        self._preloads: dict[str, _Preload] = {}
-        #: The same names, by the names of all hidden modules.
-        self._hidden: dict[str, str] = {}
-        #: Each imported module's package, its name there, and the member that had this name before.
-        self._covered: list[tuple[dict[str, object], str, object]] = []
+        #: The preloads that the item has not asked for yet, in their order.
+        self._hidden: list[_Preload] = []
+        #: Absent if there are none.
+        self._state: module_state.ModuleState | None = None
+        #: The modules that the item has loaded itself.
+        self._loaded = {'__main__'}
         self._depth = 0
         self._draws_harmlessly = False
 
     def can_add(self, key: str) -> bool:
-        """Tells whether the module is new, and its package is there."""
-        name = json.loads(key)[0]
-        return name not in sys.modules and (name.rpartition('.')[0] or 'sys') in sys.modules
+        """Tells whether the module is new, its package is there, and the script has kept its working directory."""
+        name, _, directory, _ = json.loads(key)
+        has_package = (name.rpartition('.')[0] or 'sys') in sys.modules
+        return name not in sys.modules and has_package and directory == str(Path.cwd())
 
     def add(self, key: str, uploaded: str, drawn_bytes: Callable[[], int], clock_reads: Callable[[], int]) -> bool:
         """Makes an import. Returns False if it may do something else in an item. The interpreter is then unusable."""
-        name, _, surroundings = json.loads(key)
-        parent, _, child = name.rpartition('.')
-        members = vars(sys.modules[parent]) if parent else {}
-        covered = members.get(child, _ABSENT)
+        name, _, _, surroundings = json.loads(key)
+        state = self._state = self._state or module_state.ModuleState(self._host, _untracked())
         watcher = early.Watcher(set(uploaded.split()), early.Counter(drawn_bytes), early.Counter(clock_reads))
         is_independent = True
 
@@ -105,7 +108,7 @@ class Preloads:
 
         present, usual, arguments = set(sys.modules), _surroundings(), vars(sys).pop('argv')
         vars(sys)['__getattr__'] = missing_member
-        seeding.reseed(0)
+        seeding.reseed(_SEED)
         imports.install(load)
         _enter(surroundings)
         try:
@@ -116,36 +119,40 @@ class Preloads:
         watcher.close()
         del vars(sys)['__getattr__']
         sys.argv = arguments
-        modules = {it: module for it, module in sys.modules.items() if it not in present}
-        self._preloads[name] = _Preload(key, modules, _surroundings())
-        self._covered.append((members, child, covered))
+        after = _surroundings()
         _enter(usual)
-        return is_independent and watcher.problem() is None
+        if not is_independent or watcher.problem() is not None:
+            return False
+        changes = state.accept()
+        self._hidden.append(_Preload(key, sys.modules.keys() - present, changes, after))
+        try:
+            state.undo(changes)
+            state.redo(changes)
+        except Exception:
+            return False  # A class has refused an attribute.
+        return True
 
     def hide(self) -> None:
         """Follows the last `add`."""
-        for members, child, covered in self._covered:
-            members.pop(child, None)
-            if covered is not _ABSENT:
-                members[child] = covered
-        for name, preload in self._preloads.items():
-            for it in preload.modules:
-                sys.modules.pop(it, None)
-                self._hidden[it] = name
+        if self._state:
+            self._state.undo([it for preload in self._hidden for it in preload.changes])
         imports.install(self.load)
 
+    def close(self) -> None:
+        """Releases the libraries' objects, so that those which the item has put into them can be destroyed."""
+        self._hidden, self._state = [], None
+
     def load(self, spec: ModuleSpec) -> ModuleType:
-        if spec.name in self._hidden:
-            return self._reveal(spec)
+        if self._state and any(spec.name in it.modules for it in self._hidden):
+            return self._reveal(spec, self._state)
+        self._loaded.add(spec.name)
         if not _is_library(spec):
             return imports.load(spec)
         if self._depth > 0:
             return self._load_library(spec)
-        key, began, written = _key(spec), self._host.elapsed_ms(), self._host.written_bytes()
+        key, began = _key(spec), self._host.elapsed_ms()
         module = self._load_library(spec)
-        # It may have logged something only because the script has asked for that, and would not as a preload.
-        if self._host.written_bytes() == written:
-            self.made.append((key, self._host.elapsed_ms() - began))
+        self.made.append((key, self._host.elapsed_ms() - began))
         return module
 
     def _load_library(self, spec: ModuleSpec) -> ModuleType:
@@ -164,18 +171,17 @@ class Preloads:
             self._draws_harmlessly = is_harmless
             self._host.use_spare_entropy(is_harmless)
 
-    def _reveal(self, spec: ModuleSpec) -> ModuleType:
-        """Shows a hidden module with its dependencies. If it is itself only one, its importer stays hidden."""
-        name = self._hidden[spec.name]
-        key, modules, after = self._preloads[name]
-        is_dependency = not f'{spec.name}.'.startswith(f'{name}.')
-        for it, module in modules.items():
-            if it in self._hidden and not (is_dependency and f'{it}.'.startswith(f'{name}.')):
-                del self._hidden[it]
-                sys.modules[it] = module
-                if it == seeding.NUMPY:
-                    seeding.seed_numpy()
-        if not is_dependency and _key(spec) == key and not _has_disabled_loggers():
-            self.made.append((key, 0))
-            _enter(after)
-        return modules[spec.name]
+    def _reveal(self, spec: ModuleSpec, state: module_state.ModuleState) -> ModuleType:
+        key, modules, changes, after = self._hidden.pop(0)
+        if _key(spec) != key or not all(map(self._is_own_import, state.changes())):
+            self._give_up()
+        state.redo(changes)
+        _enter(after)
+        if seeding.NUMPY in modules:
+            seeding.seed_numpy()
+        self.made.append((key, 0))
+        return sys.modules[spec.name]
+
+    def _is_own_import(self, change: module_state.Change) -> bool:
+        """A preload has not looked for such a module, or else it would have loaded it."""
+        return change.place.live is sys.modules and change.key in self._loaded
