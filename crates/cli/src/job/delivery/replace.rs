@@ -29,11 +29,20 @@ pub(crate) fn replace(new: &Path, output: &Path) -> io::Result<()> {
     }
 }
 
+/// If this fails after it has emptied `output`, the content of `new` is the only whole one. It then gets another name,
+/// under which no caller removes it as a temporary file.
 fn overwrite(new: &Path, output: &Path) -> io::Result<()> {
+    let mut from = File::open(new)?;
     let mut to = File::create(output)?;
-    io::copy(&mut File::open(new)?, &mut to)?;
-    if to.metadata()?.is_file() {
-        disk::sync(&to)?;
+    if !to.metadata()?.is_file() {
+        io::copy(&mut from, &mut to)?;
+    } else if let Err(error) = io::copy(&mut from, &mut to).and_then(|_| disk::sync(&to)) {
+        let kept = rename_to_free(new, "new")?;
+        let text = format!(
+            "{error}; the file is incomplete, and its whole new content is in {}",
+            kept.display()
+        );
+        return Err(io::Error::new(error.kind(), text));
     }
     fs::remove_file(new)
 }
@@ -74,10 +83,14 @@ pub(crate) fn open_new(new: &Path, output: &Path) -> io::Result<File> {
 
 /// Renames an earlier result to a free name that ends in `.old`, and returns that.
 pub(super) fn set_aside(path: &Path) -> io::Result<PathBuf> {
-    let (mut free, mut number) = (path.with_added_extension("old"), 1);
+    rename_to_free(path, "old")
+}
+
+fn rename_to_free(path: &Path, extension: &str) -> io::Result<PathBuf> {
+    let (mut free, mut number) = (path.with_added_extension(extension), 1);
     while fs::symlink_metadata(&free).is_ok() {
         number += 1;
-        free = path.with_added_extension(format!("{number}.old"));
+        free = path.with_added_extension(format!("{number}.{extension}"));
     }
     fs::rename(path, &free).map(|()| free)
 }
@@ -133,5 +146,19 @@ mod tests {
         write("twin", "third");
         assert_eq!((read("target").as_str(), mode("twin")), ("third", 0o640));
         assert_eq!(FileId::of(&path("twin")), FileId::of(&path("link")));
+    }
+
+    #[test]
+    fn failed_overwrite_keeps_the_new_content_and_names_it() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = |name: &str| directory.path().join(name);
+        fs::write(path("output"), "old").unwrap();
+        fs::hard_link(path("output"), path("twin")).unwrap();
+        // A directory can be opened but not read, so the copy fails as it does on a full disk.
+        fs::create_dir(path("staged")).unwrap();
+        let error = replace(&path("staged"), &path("output")).unwrap_err();
+        let kept = path("staged.new");
+        assert!(error.to_string().ends_with(kept.to_str().unwrap()));
+        assert!(kept.exists() && !path("staged").exists());
     }
 }
