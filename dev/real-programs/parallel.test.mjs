@@ -345,6 +345,33 @@ test('an interrupted map continues its job, changes no file twice, and frees wha
   assert.deepEqual(fs.readdirSync(harness.path('.cache/cluster/maps')), []);
 });
 
+test('a map that was interrupted before the answer to its submission starts no second job', async () => {
+  const { args, job } = await interrupted([]);
+  // The journal becomes what it was when the request left.
+  const [journal] = fs.readdirSync(harness.path('.cache/cluster/maps'));
+  const log = `.cache/cluster/maps/${journal}/log`;
+  harness.write(log, harness.read(log).toString().split('{"Submitted"')[0]);
+  const { stderr } = await harness.cluster(...args);
+  assert.ok(stderr.includes(`continuing the interrupted job ${job}`), stderr);
+});
+
+test('a map whose job was deleted says that it continues, and how to start over', async () => {
+  const { args, job } = await interrupted([]);
+  const headers = { authorization: `Bearer ${harness.env.CLIENT_API_KEY}` };
+  await fetch(`${harness.env.CLUSTER_HOST}/api/jobs/${job}/cancel`, { method: 'POST', headers });
+  assert.ok((await fetch(`${harness.env.CLUSTER_HOST}/api/jobs/${job}`, { method: 'DELETE', headers })).ok);
+  const { stderr } = await harness.cluster(...args);
+  assert.match(stderr, new RegExp(`its job ${job} is gone.* To start over, .*cluster/maps/`));
+  assert.deepEqual(notes(), MARKED);
+});
+
+test('a map with another --env replaces the interrupted one', async () => {
+  const { args, job } = await interrupted(['--env', 'MODE=1']);
+  const { stderr } = await harness.cluster(...args.with(2, 'MODE=2'));
+  assert.ok(stderr.includes(`changed since job ${job} was interrupted`), stderr);
+  assert.deepEqual(fs.readdirSync(harness.path('.cache/cluster/maps')), []);
+});
+
 test('files appear behind a slow item, and an edited input gets a new job in place of the first', async () => {
   const { args, job } = await interrupted(['--output', 'notes/all.log'], 'endless');
   harness.write('notes/0.txt', 'text');
@@ -354,6 +381,15 @@ test('files appear behind a slow item, and an edited input gets a new job in pla
   assert.deepEqual(others, MARKED);
   const state = await fetch(`${harness.env.CLUSTER_HOST}/api/jobs/${job}`, { headers: { authorization: `Bearer ${harness.env.CLIENT_API_KEY}` } });
   assert.equal((await state.json()).controlState, 'cancelled');
+});
+
+test('a map whose reader has gone leaves nothing to continue', async () => {
+  harness.write('hello.js', "console.log('hello');");
+  const options = { cwd: harness.directory, env: harness.env, stdio: ['ignore', 'pipe', 'ignore'], timeout: 120_000 };
+  const command = spawn(path.join(BIN, 'cluster'), ['map', 'hello.js', ':::', 'a'], options);
+  command.stdout.destroy();
+  await once(command, 'exit');
+  assert.deepEqual(fs.readdirSync(harness.path('.cache/cluster/maps')), []);
 });
 
 test('a result of many files arrives whole', () => {

@@ -13,6 +13,7 @@ use http_api::{
 };
 use serde::Serialize;
 use serde::de::{DeserializeOwned, IgnoredAny};
+use serde_json::value::RawValue;
 use serde_json::{Value, json};
 use shared::ids::ClientSessionId;
 use shared::job::Operands;
@@ -210,7 +211,7 @@ impl Client {
     /// As [`Self::run`], for a job whose results [`Self::acknowledge`] deletes.
     pub fn run_acknowledged(
         &self,
-        request: &RunRequest,
+        request: &impl serde::Serialize,
         key: &str,
     ) -> Result<Submission, CallError> {
         self.run_at("/api/jobs/run?acknowledge=1", request, key)
@@ -226,7 +227,12 @@ impl Client {
         }
     }
 
-    fn run_at(&self, path: &str, request: &RunRequest, key: &str) -> Result<Submission, CallError> {
+    fn run_at(
+        &self,
+        path: &str,
+        request: &impl serde::Serialize,
+        key: &str,
+    ) -> Result<Submission, CallError> {
         self.check_revision()?;
         let body = serde_json::to_vec(request).expect("a request has no unserialisable part");
         let headers = [self.authorization(), ("idempotency-key", key)];
@@ -260,7 +266,7 @@ impl Client {
     }
 
     /// Returns the state of a job as the server sends it, for printing.
-    pub fn job_json(&self, job: &str) -> Result<Value, CallError> {
+    pub fn job_json(&self, job: &str) -> Result<Box<RawValue>, CallError> {
         self.get(&format!("/api/jobs/{job}"))
     }
 

@@ -132,14 +132,14 @@ fn run(
         .ok();
     let map = Map {
         client: &client,
-        key: fingerprint(&(
-            client.host().as_str(),
-            place,
-            &args.program,
-            argv0,
+        key: fingerprint(&(client.host().as_str(), place, &args.program, argv0)),
+        program: fingerprint(&(
+            own_request,
+            library,
             flags.env,
+            flags.collect,
+            &flags.ok_exit,
         )),
-        program: fingerprint(&(own_request, library, flags.collect, &flags.ok_exit)),
         tasks: &tasks,
         shared: &shared,
         policy: Policy {
@@ -149,7 +149,7 @@ fn run(
         },
         output: output.as_deref(),
     };
-    map.run(|positions| {
+    map.run(|positions, journal| {
         // A job for a part of the items gives each the random numbers that it would have got in a job for all.
         let names_streams =
             positions.len() < tasks.len() && program.request.random != Some(RandomMode::System);
@@ -159,7 +159,9 @@ fn run(
         if args.try_first {
             trial::run_first(server, &mut program, &client)?;
         }
-        let job = program.submit_acknowledged(&client)?;
+        let job = program.submit_acknowledged(&client, |key| {
+            jobs::record_request(journal, key, &program.request)
+        })?;
         program.remove_temporary_files();
         Ok(job)
     })

@@ -286,24 +286,31 @@ impl Program {
 
     /// Submits the job, uploading the files that the server reports missing. Returns the job id.
     pub(crate) fn submit(&self, client: &Client) -> Result<String, Failure> {
-        self.submit_with(client, Client::run)
+        self.submit_with(client, Client::run, |_| Ok(()))
     }
 
     /// As [`Self::submit`], for a job whose results the server deletes once they are acknowledged.
-    pub(crate) fn submit_acknowledged(&self, client: &Client) -> Result<String, Failure> {
-        self.submit_with(client, Client::run_acknowledged)
+    /// `before_sending` gets the request's idempotency key.
+    pub(crate) fn submit_acknowledged(
+        &self,
+        client: &Client,
+        before_sending: impl FnOnce(&str) -> Result<(), Failure>,
+    ) -> Result<String, Failure> {
+        self.submit_with(client, Client::run_acknowledged, before_sending)
     }
 
     fn submit_with(
         &self,
         client: &Client,
         run: fn(&Client, &RunRequest, &str) -> Result<Submission, sdk::CallError>,
+        before_sending: impl FnOnce(&str) -> Result<(), Failure>,
     ) -> Result<String, Failure> {
         self.keys.check_request(&self.request)?;
         let progress = Progress::of("files");
         let mut uploader = Uploader::new(client, &progress);
         let mut outage = Outage::default();
         let key = random_key()?;
+        before_sending(&key)?;
         for _ in 0..MAX_ATTEMPTS {
             let submission =
                 outage.retry(client, &progress, || run(client, &self.request, &key))?;

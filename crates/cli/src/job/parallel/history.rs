@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use shared::ids::Digest32;
 
-use super::journal::{EndedItem, Files, LineId, Record, StoredPath};
+use super::journal::{EndedItem, Files, LineId, Record, SentRequest, StoredPath};
 use super::layout::{LocalFile, Version};
 use super::task::Task;
 use crate::job::delivery::FileId;
@@ -25,6 +25,8 @@ pub(super) struct History {
     /// The items of the last job.
     items: Vec<LineId>,
     pub(super) job: Option<String>,
+    /// The request for that job, if its answer is not known.
+    pub(super) unanswered: Option<SentRequest>,
     /// The position of the last result that was taken from that job.
     pub(super) seq: u64,
     pub(super) is_superseded: bool,
@@ -64,12 +66,14 @@ impl History {
             Record::Planned(lines) => {
                 self.items = lines.iter().map(|(line, _)| *line).collect();
                 (self.job, self.seq, self.is_superseded) = (None, 0, false);
+                self.unanswered = None;
                 for (line, files) in lines {
                     self.ended.remove(&line);
                     self.inputs.insert(line, files);
                 }
             }
-            Record::Submitted { job } => self.job = Some(job),
+            Record::Sending(request) => self.unanswered = Some(request),
+            Record::Submitted { job } => (self.job, self.unanswered) = (Some(job), None),
             Record::Ended { line, seq, item } => {
                 let changes = item.changes.iter();
                 (self.own)

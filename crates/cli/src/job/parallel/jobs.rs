@@ -6,12 +6,13 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use http_api::{ControlState, JobState, JobStatus};
-use sdk::{CallError, Client, JobAction};
+use http_api::{ControlState, JobState, JobStatus, RunRequest};
+use sdk::{CallError, Client, JobAction, Submission};
+use serde_json::value::RawValue;
 
 use super::changes::Changes;
 use super::history::{self, History};
-use super::journal::{self, Journal, LineId, Record};
+use super::journal::{self, Journal, LineId, Record, SentRequest};
 use super::layout::Layout;
 use super::printer::{Policy, Printer};
 use super::results::{Job, Reader, Stop};
@@ -47,10 +48,10 @@ enum Ending {
 }
 
 impl Map<'_> {
-    /// `submit` starts a job for the tasks at some positions, and returns its id.
+    /// `submit` starts a job for the tasks at some positions, and returns its id. It calls [`record_request`] first.
     pub(super) fn run(
         &self,
-        submit: impl FnOnce(&[usize]) -> Result<String, Failure>,
+        submit: impl FnOnce(&[usize], &mut Journal) -> Result<String, Failure>,
     ) -> Result<(), Failure> {
         staging::end_with(BEFORE_SUBMISSION.into())?;
         let ids = history::line_ids(self.tasks);
@@ -70,6 +71,8 @@ impl Map<'_> {
         };
         let mut job = history.job.clone();
         let ending = self.complete(&mut reader, (history, state), &mut job, submit);
+        // A pipe that closes before the last output ends the map, like one that closes earlier.
+        let ending = ending.and_then(|ending| reader.printer.flush().map(|()| ending));
         // Ctrl-C also ends the reader of a pipe, which must not count as its wish to end the map.
         interrupt::check()?;
         let Reader {
@@ -120,12 +123,18 @@ impl Map<'_> {
         let listed = journal::root().map(|root| journal::list(&root, &self.key));
         // A lock on another map's journal, however brief, could keep that map from being continued.
         for directory in listed.into_iter().flatten().filter(|it| read(it).is_some()) {
-            let Ok(Some(journal)) = Journal::open(directory) else {
+            let Ok(Some(mut journal)) = Journal::open(directory) else {
                 continue;
             };
-            let Some(history) = read(journal.directory()) else {
+            let Some(mut history) = read(journal.directory()) else {
                 continue;
             };
+            if let Some(request) = history.unanswered.take()
+                && let Some(job) = self.send_again(request)?
+            {
+                journal.append(&Record::Submitted { job: job.clone() })?;
+                history.job = Some(job);
+            }
             let state = history.job.as_deref().map(|job| self.state(job));
             let state = state.transpose()?.flatten();
             let is_cancelled = state
@@ -135,6 +144,12 @@ impl Map<'_> {
             if is_cancelled && !history.is_superseded {
                 journal.remove();
             } else if history.has_program(&self.program, self.shared.files.values()) {
+                if let (Some(job), None) = (&history.job, &state) {
+                    output::err(&format!(
+                        "Note: continuing an interrupted map, although its job {job} is gone. The items that have ended do not run again. To start over, press Ctrl-C and delete {}, or repeat the command once it has ended",
+                        journal.directory().display()
+                    ));
+                }
                 return Ok(Some((journal, history, state)));
             } else {
                 if let Some(state) = &state {
@@ -148,6 +163,24 @@ impl Map<'_> {
             }
         }
         Ok(None)
+    }
+
+    /// Returns the job that the request has started, then or now.
+    fn send_again(&self, request: SentRequest) -> Result<Option<String>, Failure> {
+        let Ok(body) = RawValue::from_string(request.json) else {
+            return Ok(None);
+        };
+        match (self.client).run_acknowledged(&body, &request.idempotency_key) {
+            Ok(Submission::Accepted(created)) => Ok(Some(created.job_id.to_string())),
+            // The server would have repeated its answer to a request that it had accepted.
+            Ok(Submission::Missing(_)) => Ok(None),
+            Err(CallError::Rejected { status, .. })
+                if status.is_client_error() && status != 429 =>
+            {
+                Ok(None)
+            }
+            Err(error) => Err(error.into()),
+        }
     }
 
     fn state(&self, job: &str) -> Result<Option<JobState>, Failure> {
@@ -190,7 +223,7 @@ impl Map<'_> {
         reader: &mut Reader<'_>,
         (mut history, state): (History, Option<JobState>),
         job: &mut Option<String>,
-        submit: impl FnOnce(&[usize]) -> Result<String, Failure>,
+        submit: impl FnOnce(&[usize], &mut Journal) -> Result<String, Failure>,
     ) -> Result<Ending, Failure> {
         let (awaited, are_all_wanted) = history.awaited(self.tasks, reader.ids);
         for (position, task) in self.tasks.iter().enumerate() {
@@ -246,7 +279,7 @@ impl Map<'_> {
             .iter()
             .map(|at| (reader.ids[*at], history::existing(self.tasks[*at].files())));
         reader.journal.append(&Record::Planned(lines.collect()))?;
-        let id = submit(&missing)?;
+        let id = submit(&missing, &mut reader.journal)?;
         reader
             .journal
             .append(&Record::Submitted { job: id.clone() })?;
@@ -281,6 +314,19 @@ impl Map<'_> {
         let incomplete = || Failure::message("The server did not send the result of every item");
         Ok(Ending::JobEnded(failure.unwrap_or_else(incomplete)))
     }
+}
+
+/// Lets the next command find the job, if this one ends before the server's answer.
+pub(super) fn record_request(
+    journal: &mut Journal,
+    idempotency_key: &str,
+    request: &RunRequest,
+) -> Result<(), Failure> {
+    journal.append(&Record::Sending(SentRequest {
+        idempotency_key: idempotency_key.into(),
+        json: serde_json::to_string(request).expect("a request is JSON"),
+    }))?;
+    staging::end_with("The job may have been submitted. The same command resumes it".into())
 }
 
 fn stopped(stop: Stop) -> Result<Ending, Failure> {

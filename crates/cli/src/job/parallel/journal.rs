@@ -39,6 +39,8 @@ pub(super) enum Record {
     },
     /// The items of the job that is about to be submitted, with their files.
     Planned(Vec<(LineId, Files)>),
+    /// Precedes the request for that job, which may arrive even if its answer does not.
+    Sending(SentRequest),
     Submitted {
         job: String,
     },
@@ -50,6 +52,13 @@ pub(super) enum Record {
     },
     /// The command cancels the job in order to replace it.
     Superseded,
+}
+
+/// The server answers a repetition with the same job only if both are the same, byte for byte.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct SentRequest {
+    pub(super) idempotency_key: String,
+    pub(super) json: String,
 }
 
 /// All that remains of an item once its files are written.
