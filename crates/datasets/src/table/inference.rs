@@ -244,13 +244,13 @@ impl Inference {
         let candidates = self.candidates;
         let has_all = |readings| candidates.readings & readings == readings;
         let doubt = |example: &Option<Example>, cause| Err(example.clone().zip(Some(cause)));
+        let sizes = match notation.has_points {
+            true => AMBIGUOUS_COMMA,
+            false => AMBIGUOUS_COMMA | AMBIGUOUS_POINT,
+        };
         if self.seen == 0 {
             Ok(Form::Text)
         } else if candidates.readings & NUMBER != 0 {
-            let sizes = match notation.has_points {
-                true => AMBIGUOUS_COMMA,
-                false => AMBIGUOUS_COMMA | AMBIGUOUS_POINT,
-            };
             let reading = if has_all(POINT) { POINT } else { COMMA };
             let is_json = reading == POINT && !candidates.has(NOT_JSON);
             if self.requested.is_some() {
@@ -276,13 +276,16 @@ impl Inference {
                 has_times: candidates.has(SHEET_TIME),
             })
         } else {
-            Err(self.doubt_about_text())
+            let has_two_sizes = self.usual & NUMBER == NUMBER && candidates.has(sizes);
+            Err(self.doubt_about_text(has_two_sizes))
         }
     }
 
     /// Text is in doubt if most of its cells have another type. If all others are one text, half are enough, and if that
     /// is a mark such as a dash, one is.
-    fn doubt_about_text(&self) -> Option<(Example, Cause)> {
+    ///
+    /// With `has_two_sizes`, the type `number` would also choose a decimal mark unasked, so it is not advised.
+    fn doubt_about_text(&self, has_two_sizes: bool) -> Option<(Example, Cause)> {
         if self.with_unit > 1 && 2 * self.with_unit > self.seen {
             return self.first.clone().zip(Some(Cause::Unit));
         }
@@ -299,6 +302,7 @@ impl Inference {
         };
         let fits = may_be_missing(&odd.text)
             || as_requested(&odd.text, Kind::Plain, requested).readings & self.usual != 0;
+        let fits = fits && !has_two_sizes;
         let is_word = String::from_utf8_lossy(&odd.text).starts_with(char::is_alphabetic);
         let is_one_mark = !odd.has_others && (2 * self.typed == self.seen || !is_word);
         (2 * self.typed > self.seen || is_one_mark).then(|| {

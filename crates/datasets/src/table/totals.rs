@@ -1,7 +1,8 @@
 //! Rows with the totals of other rows, wherever they stand.
 //!
 //! A label such as "Total" or "Subtotal (EUR)" marks such a row. "North Total" and "Total Recall" have the same form, so
-//! a longer label counts only if the row's figures add up.
+//! a longer label counts only if the row's figures add up. Above the last row, even a plain label is certain only if
+//! they do.
 
 use std::collections::VecDeque;
 
@@ -26,6 +27,8 @@ const SUMS: [&str; 15] = [
     "suma",
     "soma",
 ];
+/// Those of [`SUMS`] that are also names of people and places.
+const NAMES: [&str; 4] = ["sum", "somme", "suma", "soma"];
 /// The words that may precede one of [`SUMS`] in a plain label.
 const PREFIXES: [&str; 3] = ["grand", "sub", "sous"];
 const MEANS: [&str; 6] = [
@@ -52,6 +55,8 @@ const MAX_LISTED: usize = 40;
 enum Label {
     /// Nothing but a word for totals, at the start of its row.
     Plain,
+    /// A plain label that is one of [`NAMES`].
+    Name,
     Sum,
     Mean,
     Statistic,
@@ -77,6 +82,7 @@ fn label_of(text: &[u8], is_first: bool) -> Option<Label> {
         let mut rest = words(before_unit).skip_while(|word| is_among(word, &PREFIXES));
         let is_plain = rest.next().is_some_and(|it| is_among(it, &SUMS)) && rest.next().is_none();
         Some(match is_plain && is_first {
+            true if words(before_unit).all(|word| is_among(word, &NAMES)) => Label::Name,
             true => Label::Plain,
             false => Label::Sum,
         })
@@ -150,7 +156,7 @@ impl Sums {
             let (sum, count) = (sum - earlier_sum, count - earlier_count);
             figure.is_some_and(|Figure { value, step }| {
                 let (expected, rounding) = match label {
-                    Label::Plain | Label::Sum => (sum, step * count / 2.0),
+                    Label::Plain | Label::Name | Label::Sum => (sum, step * count / 2.0),
                     Label::Mean if count > 1.0 => (sum / count, step / 2.0),
                     Label::Mean | Label::Statistic => return false,
                 };
@@ -193,8 +199,8 @@ fn find(table: &mut dyn Source, header: u64) -> Result<Vec<Labelled>, DatasetErr
         look_below(&mut found, &sums, starts.back(), &last_figures);
         // A row's number before the label may be the sum of earlier ones by chance.
         own[..2 * (column + 1)].fill(None);
-        let is_sure = label == Label::Plain
-            || (starts.iter().chain([&Sums::default()])).any(|it| sums.explain(it, label, &own));
+        let is_sure =
+            (starts.iter().chain([&Sums::default()])).any(|it| sums.explain(it, label, &own));
         if !is_sure {
             sums.add(&own);
         }
@@ -212,10 +218,18 @@ fn find(table: &mut dyn Source, header: u64) -> Result<Vec<Labelled>, DatasetErr
         Ok(true)
     })?;
     look_below(&mut found, &sums, starts.back(), &last_figures);
+    if let Some(last) = found.last_mut() {
+        last.is_sure |= follows_label && matches!(last.label, Label::Plain | Label::Name);
+    }
+    // Such a word is a name, unless the table also uses it for totals.
+    if !(found.iter()).any(|it| it.is_sure && it.label == Label::Name) {
+        found.retain(|it| it.label != Label::Name);
+    }
     // Among many titles with such a word, a few add up by chance.
     let sure = found.iter().filter(|it| it.is_sure).count();
     let unsure = (found.iter()).filter(|it| !it.is_sure && it.label == Label::Sum);
-    if found.iter().any(|it| it.label == Label::Plain) || sure > 0 && sure >= unsure.count() {
+    let has_plain = (found.iter()).any(|it| matches!(it.label, Label::Plain | Label::Name));
+    if has_plain || sure > 0 && sure >= unsure.count() {
         return Ok(found);
     }
     let last = (found.pop()).filter(|it| follows_label && (it.is_sure || it.label == Label::Sum));

@@ -76,6 +76,16 @@ fn doubtful_column_is_settled_by_the_advised_option() {
 }
 
 #[test]
+fn advice_on_a_dash_does_not_choose_the_decimal_mark() {
+    let file = table("1.200|-|2.500");
+    assert!(doubted(&file, &["Line 3 ", "missing=-"]).is_some());
+    let doubts = read(&file, &[("missing", "-")]).unwrap().1.doubts;
+    assert!(doubts[0].message.contains("types=width:decimal-comma"));
+    let options = ["missing=-", "types=width:decimal-comma"];
+    assert_eq!(values(&file, &options), "1200 null 2500");
+}
+
+#[test]
 fn ordinary_text_is_in_no_doubt() {
     for cells in [
         "10115|01234|n.n.",
@@ -176,6 +186,33 @@ fn label_that_does_not_add_up_is_never_skipped_unasked() {
         "10 5",
         "line 2 has no label"
     );
+}
+
+#[test]
+fn item_that_is_named_like_totals_is_not_skipped_with_them() {
+    for name in ["Sum", "Somme", "Soma"] {
+        let rows = format!("Aisne,,10|{name},,20|Tarn,,5");
+        assert_eq!(values(sales(&rows), &[]), "10 20 5");
+        let file = sales(&format!("{rows}|Total,,35"));
+        assert_eq!(values(file, &["totals=skip"]), "10 20 5");
+    }
+    for rows in [
+        "Shell,,10|Total,,20|Aral,,5|Total,,35",
+        "Aisne,,10|Somme,,20|Tarn,,5|Somme,,35",
+    ] {
+        let error = read(sales(rows), &[("totals", "skip")]).unwrap_err();
+        let error = error.to_string();
+        assert!(error.contains("totals=5 if it is an item"), "{error}");
+        assert_eq!(values(sales(rows), &["totals=5"]), "10 20 5");
+    }
+    for rows in [
+        "Aisne,,10|Tarn,,5|Total,,16",
+        "Aisne,,10|Tarn,,5|Sum,,16",
+        "Aisne,,10|Somme,,10|Tarn,,5",
+    ] {
+        assert!(read(sales(rows), &[]).is_err(), "{rows}");
+        assert_eq!(values(sales(rows), &["totals=skip"]), "10 5");
+    }
 }
 
 /// Builds a sheet with the column `width`, which has these cells, as XML after `<c r="B2"`.
