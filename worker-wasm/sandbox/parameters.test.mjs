@@ -25,6 +25,8 @@ test('a parameter that is named after a value which it would not get is refused'
   assert.throws(() => check('async text => text.length', { id: 1, text: 'abc' }, {}), /would not get the field text/);
   assert.throws(() => check('({ price }, rate) => price * rate', { price: 1, rate: 2 }, {}), /would not get the field rate/);
   assert.throws(() => check('(item, rounded = true) => rounded', 1, {}), /its parameter rounded/);
+  assert.throws(() => check('(n) => [...new Array(n)].length', { n: 3 }, {}), /would not get the field n/);
+  assert.throws(() => check('(e) => e * table["rate"]', { e: 3 }, {}), /would not get the field e/);
   assert.throws(() => check('(x, y, z) => z', 1, {}), /third parameter/);
 });
 

@@ -14,7 +14,9 @@ const FIRST_PARAMETERS = /^(?:async\s+)?([\w$]+)\s*=>|^[^(]*\(\s*(?:([\w$]+)|\{[
 const USUAL_NAME = /^(?:_|item|args|job|console)$/;
 const PROPERTY_AFTER = /^(?:\??\.([\w$]+)|(?:\?\.)?\[['"])/;
 const UNPACKING_BEFORE = /(?:\}\s*=|\.\.\.)\s*$/;
-/** The characters around a name that the two patterns above look at. */
+const WORD_BEFORE = /[\w$]$/;
+const WORD_AFTER = /^[\w$]/;
+/** The characters around a name that the patterns above look at. */
 const CONTEXT_CHARS = 100;
 
 /**
@@ -34,9 +36,11 @@ function isUsedAs(name, value) {
   const { code } = job;
   for (let at = indexOf(code, name); at >= 0; at = indexOf(code, name, at + 1)) {
     const after = sliceText(code, at + name.length, at + name.length + CONTEXT_CHARS);
+    const before = sliceText(code, at < CONTEXT_CHARS ? 0 : at - CONTEXT_CHARS, at);
+    if (match(WORD_BEFORE, before) !== null || match(WORD_AFTER, after) !== null) continue;
     const property = match(PROPERTY_AFTER, after);
     if (property !== null && (property[1] === undefined || hasField(value, property[1]))) return true;
-    if (match(UNPACKING_BEFORE, sliceText(code, at < CONTEXT_CHARS ? 0 : at - CONTEXT_CHARS, at)) !== null) return true;
+    if (match(UNPACKING_BEFORE, before) !== null) return true;
   }
   return false;
 }
