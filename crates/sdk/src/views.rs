@@ -3,6 +3,7 @@
 //! A type of `http_api` fails to parse if any part of it is unknown, such as a language, a kind of job or a
 //! WebAssembly feature of a later release. A view skips those parts, so listing and watching also work with a later server.
 
+use std::collections::BTreeMap;
 use std::fmt;
 
 use http_api::{
@@ -12,6 +13,7 @@ use http_api::{
 use serde::de::{DeserializeOwned, Error};
 use serde::{Deserialize, Deserializer};
 use serde_json::Value;
+use serde_json::value::RawValue;
 use shared::group::GroupName;
 use shared::ids::WorkerId;
 
@@ -84,16 +86,37 @@ pub struct TaskSummary {
     pub items: Option<String>,
 }
 
-impl WithJson<JobView> {
+/// A job's state together with its JSON. That stays text, because a [`Value`] cannot hold a result's infinities.
+#[derive(Debug, Clone)]
+pub struct JobWithResult {
+    pub parsed: JobView,
+    pub json: Box<RawValue>,
+}
+
+impl<'de> Deserialize<'de> for JobWithResult {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let json = Box::<RawValue>::deserialize(deserializer)?;
+        let parsed = serde_json::from_str(json.get()).map_err(D::Error::custom)?;
+        Ok(Self { parsed, json })
+    }
+}
+
+impl JobWithResult {
     /// Returns the job's result, or null. It may be large, so the view holds no copy.
-    pub fn result(&self) -> &Value {
-        &self.json["result"]
+    pub fn result(&self) -> &RawValue {
+        field(self.json.get(), "result").unwrap_or(RawValue::NULL)
     }
 
     /// Returns the aggregate of a sharded job that is done.
-    pub fn aggregate(&self) -> Option<&Value> {
-        self.result().get("aggregate")
+    pub fn aggregate(&self) -> Option<&RawValue> {
+        field(self.result().get(), "aggregate")
     }
+}
+
+/// Returns one field of a JSON object, without parsing the values of the others.
+pub fn field<'j>(object: &'j str, name: &str) -> Option<&'j RawValue> {
+    let mut fields: BTreeMap<String, &RawValue> = serde_json::from_str(object).ok()?;
+    fields.remove(name)
 }
 
 /// A view of `RunEnvelope`.
@@ -105,7 +128,7 @@ pub struct RunView {
     #[serde(default)]
     pub duration_ms: u64,
     #[serde(default)]
-    pub return_value: Value,
+    pub return_value: Box<RawValue>,
     #[serde(default)]
     pub logs: Vec<String>,
     #[serde(default)]
@@ -118,8 +141,8 @@ pub struct RunView {
 
 impl RunView {
     /// Returns `None` if a job's `result` is not that of a single run.
-    pub fn of(result: &Value) -> Option<Self> {
-        Self::deserialize(result).ok()
+    pub fn of(result: &RawValue) -> Option<Self> {
+        serde_json::from_str(result.get()).ok()
     }
 }
 
@@ -286,7 +309,7 @@ pub struct EventView {
     /// Only a `shard_failed` event has an error.
     pub error: Option<String>,
     #[serde(default)]
-    pub result: Value,
+    pub result: Box<RawValue>,
 }
 
 #[cfg(test)]
@@ -309,11 +332,11 @@ mod tests {
             "task": {"op": "run_js", "executionModel": "sharded", "controlState": "paused", "timeoutMs": 0,
                 "codeBytes": 1, "hasArgs": false, "seed": "1", "random": "seeded", "name": "f.js",
                 "shards": {"total": 3, "completed": 2, "failed": 1}},
-            "result": {"aggregate": 7}, "error": "e", "waiting": "w", "loading": 4, "progress": 0.5, "key": "k",
+            "result": {"aggregate": 1e999}, "error": "e", "waiting": "w", "loading": 4, "progress": 0.5, "key": "k",
             "createdAt": "2026-01-01T00:00:00.000Z"}"#;
         let state: JobState = serde_json::from_str(state).unwrap();
-        let read: WithJson<JobView> = view(&state);
-        assert_eq!(read.aggregate(), Some(&json!(7)));
+        let read: JobWithResult = view(&state);
+        assert_eq!(read.aggregate().map(RawValue::get), Some("1e999"));
         assert!(RunView::of(read.result()).is_none());
         let job = read.parsed;
         assert_eq!(job.job_id, state.job_id.to_string());

@@ -58,6 +58,21 @@ fn thrown() -> ShardResult {
 }
 
 #[tokio::test]
+async fn results_keep_their_infinities_and_digits() {
+    let server = TestServer::start().await;
+    let client = &server.client;
+    let request = sharded(1, &json!({"type": "collect"}));
+    let id = client.submit("/api/jobs/run-js", &request).await;
+    let mut worker = server.worker().await;
+    let assigned = worker.assigned().await;
+    let value = "[-1e999,123456789012345678901234567890]";
+    worker.finish(&assigned, |_| returned(value)).await;
+    worker.all_disposed(1).await;
+    let text = client.get(&format!("/api/jobs/{id}/events")).await.text;
+    assert!(text.contains(&format!(r#""result":{value}"#)), "{text}");
+}
+
+#[tokio::test]
 async fn shard_events_have_distinct_ids_and_the_last_event_has_the_collected_results() {
     let server = TestServer::start().await;
     let client = &server.client;

@@ -22,8 +22,7 @@ use std::sync::Arc;
 
 use datasets::export::JsonKind;
 use http_api::{ControlState, JobStatus, ResultLine, ResultsEnd, TaskView};
-use sdk::{Client, Line};
-use serde_json::Value;
+use sdk::{Client, Line, views};
 use serde_json::value::RawValue;
 use shared::outputs::{self, NameTemplate};
 
@@ -160,8 +159,8 @@ pub(crate) fn deliver(
     }
     let name = summary.first_failed().and_then(|index| {
         let mut items = Items::of(client, job).ok()?;
-        let item: Value = serde_json::from_str(items.get(index).ok()?).ok()?;
-        Some(item.get("name")?.as_str()?.to_owned())
+        let name = views::field(items.get(index).ok()?, "name")?;
+        serde_json::from_str::<String>(name.get()).ok()
     });
     let server = settings::same_server(client.host());
     if summary.results.names_files && destination.is_table() {

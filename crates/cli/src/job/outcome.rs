@@ -94,7 +94,7 @@ fn fetch_results(
             run_notes::print(&state.notes);
         }
         if options.with_state {
-            let state = output::json_text(&client.job_json(job)?);
+            let state = output::indented(&client.job_json(job)?);
             match destination.is_stdout() {
                 true => output::err(&state),
                 false => output::out(&state),
@@ -149,7 +149,7 @@ fn fetch_results(
     };
     let aggregate = matches!(returned, Ok(None)).then(|| aggregate_of(&state));
     if options.with_state {
-        output::json(&client.job_json(job)?);
+        output::out(&output::indented(&client.job_json(job)?));
         if destination.is_stdout() {
             return returned.and(is_complete);
         }

@@ -1,7 +1,7 @@
 //! The loop that polls a job until it ends, through outages of the server.
 
 use http_api::{JobState, JobStatus};
-use sdk::views::{JobView, WithJson};
+use sdk::views::JobWithResult;
 use sdk::{CallError, Client, PollOptions};
 use serde::de::DeserializeOwned;
 
@@ -21,7 +21,7 @@ impl PolledState for JobState {
     }
 }
 
-impl PolledState for WithJson<JobView> {
+impl PolledState for JobWithResult {
     fn status(&self) -> JobStatus {
         self.parsed.status
     }

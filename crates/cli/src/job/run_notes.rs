@@ -3,7 +3,7 @@
 use http_api::{JobOutcome, JobShards, ShardCounts};
 use indicatif::HumanCount;
 use sdk::Client;
-use sdk::views::{JobView, RunView, WithJson};
+use sdk::views::{JobWithResult, RunView};
 
 use crate::terminal::output;
 
@@ -11,7 +11,7 @@ use crate::terminal::output;
 const POSITION_PREFIX: &str = "job.js:";
 
 /// Prints the notes for a finished job.
-pub(crate) fn report(client: &Client, job: &str, state: &WithJson<JobView>) {
+pub(crate) fn report(client: &Client, job: &str, state: &JobWithResult) {
     let notes = match state.parsed.task.shards {
         Some(shards) if shards.failed > 0 => vec![of_shards(client, job, shards)],
         Some(_) if state.parsed.condition.outcome == Some(JobOutcome::NoHit) => {
@@ -89,6 +89,10 @@ mod tests {
 
     use super::{RunView, of_run};
 
+    fn view(result: &serde_json::Value) -> Option<RunView> {
+        RunView::of(&serde_json::value::to_raw_value(result).unwrap())
+    }
+
     #[test]
     fn notes_report_error_position_and_truncated_output() {
         let run = json!({
@@ -98,7 +102,7 @@ mod tests {
             "error": {"message": "x", "stack": "Error: x\n    at eval (job.js:12:5)\n    at job.js:1:1"},
         });
         assert_eq!(
-            of_run(RunView::of(&run).unwrap()),
+            of_run(view(&run).unwrap()),
             [
                 "it was thrown in line 12, column 5",
                 "-0 became 0",
@@ -109,7 +113,7 @@ mod tests {
         let compiled = json!({
             "ok": false, "exitCode": 1, "error": {"message": "x (line 1, column 2)", "stack": "job.js:1:2"},
         });
-        assert!(of_run(RunView::of(&compiled).unwrap()).is_empty());
-        assert!(RunView::of(&json!(42)).is_none());
+        assert!(of_run(view(&compiled).unwrap()).is_empty());
+        assert!(view(&json!(42)).is_none());
     }
 }

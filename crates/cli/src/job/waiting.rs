@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use http_api::{ControlState, ExecutionModel, JobStatus, unit_name};
-use sdk::views::{CreatedView, JobView, RunView, WithJson};
+use sdk::views::{CreatedView, JobView, JobWithResult, RunView};
 use sdk::{Client, PollOptions};
 
 use crate::connection::outage::FOREVER;
@@ -115,12 +115,8 @@ pub(crate) fn follow(client: &Client, job: &str, wait: Wait) -> Result<(), Failu
     let (mut seen, mut blocked) = (None, BlockedNotice::default());
     let ended = loop {
         let options = (wait.poll, wait.on_outage);
-        let ended = polling::until_ended(
-            client,
-            job,
-            options,
-            &progress,
-            |state: &WithJson<JobView>| {
+        let ended =
+            polling::until_ended(client, job, options, &progress, |state: &JobWithResult| {
                 let state = &state.parsed;
                 if state.status.is_final() {
                     progress.clear();
@@ -138,8 +134,7 @@ pub(crate) fn follow(client: &Client, job: &str, wait: Wait) -> Result<(), Failu
                     }
                     progress.show(state);
                 }
-            },
-        );
+            });
         let is_held_up = is_watched && wait.has_default_limit && blocked.is_blocked();
         if !matches!(ended, Ok(None)) || !is_held_up {
             break ended;
@@ -149,7 +144,7 @@ pub(crate) fn follow(client: &Client, job: &str, wait: Wait) -> Result<(), Failu
     let state = ended?.ok_or_else(|| timed_out(client, job, wait.poll.limit))?;
     run_notes::print(&state.parsed.notes);
     if wait.is_json {
-        output::json(&state.json);
+        output::out(&output::indented(&state.json));
         return check_outcome(&state).and_then(|()| check_complete(&state.parsed));
     }
     if state.parsed.status == JobStatus::Failed {
@@ -175,7 +170,7 @@ fn failed(state: &JobView) -> String {
 }
 
 /// Converts a failed job or script into a failure with a detailed exit code.
-fn check_outcome(state: &WithJson<JobView>) -> Result<(), Failure> {
+fn check_outcome(state: &JobWithResult) -> Result<(), Failure> {
     if state.parsed.status == JobStatus::Failed {
         let reason = match state.parsed.control_state {
             ControlState::Cancelled => Reason::Cancelled,

@@ -10,6 +10,7 @@ use console::{Term, truncate_str};
 use sdk::views::RunView;
 use serde::Serialize;
 use serde_json::Value;
+use serde_json::value::RawValue;
 
 /// The first error of printing on stdout, other than a closed pipe (`cluster … | head`).
 static WRITE_ERROR: OnceLock<io::Error> = OnceLock::new();
@@ -167,6 +168,19 @@ pub(crate) fn json_text(value: &Value) -> String {
     escaped(&text)
 }
 
+/// As [`json_text`], for JSON that may have a result. With an infinity, which a [`Value`] cannot hold, it stays on one line.
+pub(crate) fn indented(json: &RawValue) -> String {
+    formatted(json, json_text)
+}
+
+fn formatted(json: &RawValue, format: impl Fn(&Value) -> String) -> String {
+    match serde_json::from_str(json.get()) {
+        Ok(value) => format(&value),
+        // In JSON, these characters can only be whitespace between tokens.
+        Err(_) => escaped(&json.get().replace(['\n', '\r', '\t'], " ")),
+    }
+}
+
 /// Escapes the control characters in JSON text as `\uXXXX`, except line breaks.
 pub(crate) fn escaped(json: &str) -> String {
     let mut escaped = String::with_capacity(json.len());
@@ -196,9 +210,9 @@ pub(crate) fn api_name(variant: impl Serialize) -> String {
 }
 
 /// Formats a job's result for display: a string as it is, a run envelope as lines, anything else as JSON.
-pub(crate) fn result_text(result: &Value) -> String {
+pub(crate) fn result_text(result: &RawValue) -> String {
     let Some(run) = RunView::of(result) else {
-        return plain(result);
+        return formatted(result, plain);
     };
     let mut lines = vec![
         format!("ok={} exitCode={}", run.ok, run.exit_code),
@@ -210,7 +224,7 @@ pub(crate) fn result_text(result: &Value) -> String {
     if let Some(error) = &run.error {
         lines.push(format!("error: {}", one_line(&error.message)));
     }
-    let value = escaped(&run.return_value.to_string());
+    let value = formatted(&run.return_value, |it| escaped(&it.to_string()));
     lines.push(format!("returnValue: {value}"));
     lines.join("\n")
 }
@@ -230,7 +244,18 @@ pub(crate) fn shell_quoted(word: &str) -> String {
 mod tests {
     use serde_json::json;
 
-    use super::{one_line, result_text, sanitized};
+    use super::{one_line, sanitized};
+
+    fn result_text(result: &serde_json::Value) -> String {
+        super::result_text(&serde_json::value::to_raw_value(result).unwrap())
+    }
+
+    #[test]
+    fn result_with_an_infinity_is_printed_on_one_line() {
+        let json = "{\"ok\":true,\"exitCode\":0,\"returnValue\":[1e999,\n1]}";
+        let text = super::result_text(serde_json::from_str(json).unwrap());
+        assert!(text.ends_with("\nreturnValue: [1e999, 1]"), "{text}");
+    }
 
     #[test]
     fn terminal_control_characters_are_replaced() {

@@ -297,7 +297,7 @@ impl Sink for Reading {
 }
 
 /// Replaces each `1e999`, which [`Value`] cannot hold. That may change a string too, but never a hash or a file's field.
-fn without_infinities(json: &[u8]) -> Vec<u8> {
+pub(super) fn without_infinities(json: &[u8]) -> Vec<u8> {
     let words =
         json.chunk_by(|one, next| one.is_ascii_alphanumeric() && next.is_ascii_alphanumeric());
     let words = words.map(|word| if word == b"1e999" { b"0" } else { word });

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use serde_json::Value;
 use shared::ids::{DatasetId, Digest32};
 
-use super::datasets::FILE_FIELD;
+use super::datasets::{FILE_FIELD, without_infinities};
 use super::error::BlobError;
 use super::handle::{BlobStore, blocking};
 use super::items::Items;
@@ -37,7 +37,7 @@ fn find_names(
         let (end, mut text) = (items.page_end(from..items.count())?, Vec::new());
         items.read_into(from..end, &mut text)?;
         for json in text.split(|byte| *byte == b'\n') {
-            let item = serde_json::from_slice(json).unwrap_or_default();
+            let item = serde_json::from_slice(&without_infinities(json)).unwrap_or_default();
             take_names(&item, None, &mut files, &mut names);
             if files.is_empty() || names.len() >= most {
                 names.truncate(most);
@@ -99,6 +99,7 @@ mod tests {
             json!([{"$file": three}]),
         ];
         let items = items.map(|it| it.to_string()).join("\n");
+        let items = items.replace(r#""Mia""#, r#""Mia","age":1e999"#);
         let items = Items::inline(&InlineItems(items.into()));
         let names = |most| find_names(&items, hashes[1..].iter().copied().collect(), most).unwrap();
         assert_eq!(names(9), ["a.txt", "in/b.png", &three]);

@@ -15,7 +15,7 @@ use http_api::{
     ShardContext,
 };
 use scheduler::Ending;
-use serde_json::value::RawValue;
+use serde_json::value::{RawValue, to_raw_value};
 use serde_json::{Map, Value, json};
 use shared::job::RunJs;
 use shared::plan::Sharding;
@@ -75,11 +75,36 @@ pub(crate) struct Events {
     execution_model: ExecutionModel,
     shard_config: ShardConfig,
     reducer: Option<ReducerView>,
-    events: Vec<Map<String, Value>>,
+    #[schemars(with = "Vec<Map<String, Value>>")]
+    events: Vec<Event>,
     has_more: bool,
     next_seq: u64,
     first_seq: u64,
     dropped_before_seq: u64,
+}
+
+#[derive(Debug, serde::Serialize)]
+struct Event {
+    #[serde(flatten)]
+    fields: Map<String, Value>,
+    /// It stays text, because a [`Value`] cannot hold an infinity or a long integer.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    result: Option<Box<RawValue>>,
+}
+
+impl Event {
+    /// Replaces a result that is too large with a preview.
+    fn new(mut fields: Map<String, Value>, mut result: Option<Box<RawValue>>) -> Self {
+        let text = result.as_deref().map_or("", RawValue::get);
+        if text.len() > MAX_EVENT_BYTES {
+            fields.insert("payloadTruncated".into(), true.into());
+            let preview: String = text.chars().take(PREVIEW_CHARS).collect();
+            let preview =
+                json!({"truncated": true, "totalSerializedBytes": text.len(), "preview": preview});
+            result = Some(to_raw_value(&preview).expect("a value is JSON"));
+        }
+        Self { fields, result }
+    }
 }
 
 /// `GET /api/jobs/<id>/events`
@@ -181,12 +206,7 @@ struct EventRenderer<'a> {
 
 impl EventRenderer<'_> {
     /// Renders the events after `after`, and returns whether there are more.
-    fn render(
-        &self,
-        page: &EventPage,
-        after: u64,
-        limit: usize,
-    ) -> (Vec<Map<String, Value>>, bool) {
+    fn render(&self, page: &EventPage, after: u64, limit: usize) -> (Vec<Event>, bool) {
         let from = page.first_seq.max(after.saturating_add(1));
         let mut events = Vec::new();
         let mut bytes = 0;
@@ -202,18 +222,13 @@ impl EventRenderer<'_> {
                 events.push(event);
             }
         }
-        let last = events.last().and_then(|event| event["seq"].as_u64());
+        let last = events.last().and_then(|event| event.fields["seq"].as_u64());
         let has_more = last.is_some_and(|last| last + 1 < page.next_seq);
         (events, has_more)
     }
 
     /// Renders an event, and returns its approximate size in bytes. `failed` is the running count of failed shards.
-    fn event(
-        &self,
-        entry: &LoggedEvents,
-        offset: u64,
-        failed: &mut u64,
-    ) -> (Map<String, Value>, usize) {
+    fn event(&self, entry: &LoggedEvents, offset: u64, failed: &mut u64) -> (Event, usize) {
         let mut event = Map::new();
         event.insert("seq".into(), (entry.seq + offset).into());
         event.insert("ts".into(), iso(entry.at));
@@ -241,12 +256,8 @@ impl EventRenderer<'_> {
         if let Value::Object(fields) = body {
             event.extend(fields);
         }
-        let mut size = 512;
-        if let Some(result) = result {
-            size += result.get().len();
-            insert_result(&mut event, &result);
-        }
-        (event, size)
+        let size = 512 + result.as_ref().map_or(0, |it| it.get().len());
+        (Event::new(event, result), size)
     }
 
     fn started(&self) -> Value {
@@ -346,17 +357,4 @@ fn error_of(result: &ShardResult) -> String {
 
 fn iso(at: UnixMillis) -> Value {
     serde_json::to_value(IsoTime(at)).unwrap_or_default()
-}
-
-/// Adds a result to an event, truncated to a preview if it is too large.
-fn insert_result(event: &mut Map<String, Value>, result: &RawValue) {
-    let text = result.get();
-    let value = if text.len() > MAX_EVENT_BYTES {
-        event.insert("payloadTruncated".into(), true.into());
-        let preview: String = text.chars().take(PREVIEW_CHARS).collect();
-        json!({"truncated": true, "totalSerializedBytes": text.len(), "preview": preview})
-    } else {
-        serde_json::from_str(text).unwrap_or_default()
-    };
-    event.insert("result".into(), value);
 }

@@ -3,7 +3,7 @@
 use std::time::Instant;
 
 use http_api::{ReducerView, RunJsRequest};
-use sdk::views::{JobView, RunView, WithJson, WorkerListView};
+use sdk::views::{JobWithResult, RunView, WorkerListView};
 use sdk::{Client, JobAction, PollOptions};
 use serde_json::Value;
 use shared::plan::{Plan, Sharding};
@@ -78,14 +78,9 @@ impl Cluster {
     }
 
     /// Waits until the job has succeeded or failed, and returns its final state.
-    fn ended(
-        &self,
-        id: &str,
-        name: &str,
-        progress: &Progress,
-    ) -> Result<WithJson<JobView>, Failure> {
+    fn ended(&self, id: &str, name: &str, progress: &Progress) -> Result<JobWithResult, Failure> {
         let mut waiting = String::new();
-        let on_state = |state: &WithJson<JobView>| {
+        let on_state = |state: &JobWithResult| {
             let state = &state.parsed;
             let blocked = state.waiting.as_ref();
             waiting = blocked.map_or_else(String::new, |what| format!(", waiting: {what}"));
@@ -177,9 +172,11 @@ impl Side for Cluster {
         }
         let returned = run.map_or_default(|run| run.return_value);
         let numbers = state.aggregate().unwrap_or(&returned);
+        let numbers: Value =
+            serde_json::from_str(numbers.get()).map_err(|error| failed(&error.to_string()))?;
         Ok(Outcome {
             seconds: self.seconds(id).unwrap_or(watched),
-            sums: job.sums(numbers)?,
+            sums: job.sums(&numbers)?,
         })
     }
 

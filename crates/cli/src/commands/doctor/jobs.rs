@@ -214,8 +214,10 @@ fn name_engines(client: &Client, job: &str, browsers: &mut Browsers) -> Result<(
             .events(job, after)
             .map_err(|error| error.to_string())?;
         for event in &page.events {
-            if let (Some(id), Some(engine)) = (&event.worker_id, event.result.as_str()) {
-                browsers.set_engine(id, engine);
+            if let Some(id) = &event.worker_id
+                && let Ok(engine) = serde_json::from_str::<String>(event.result.get())
+            {
+                browsers.set_engine(id, &engine);
             }
         }
         match page.events.last() {

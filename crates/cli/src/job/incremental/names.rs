@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, HashSet};
 use std::path::Path;
 
-use serde_json::Value;
+use sdk::views::field;
 use shared::ids::Digest32;
 
 use super::history::ItemHash;
@@ -16,9 +16,14 @@ pub(super) struct Names(Vec<(String, String)>);
 impl Names {
     pub(super) fn push(&mut self, item: &str, hash: &ItemHash, wanted: String) {
         // A file stays the same item when its content changes.
-        let item: Value = serde_json::from_str(item).unwrap_or_default();
-        let file = item["name"].as_str().filter(|_| item["file"].is_object());
-        let identity = [file.map_or(&hash[..], str::as_bytes), wanted.as_bytes()].join(&0);
+        let has_file = field(item, "file").is_some_and(|it| it.get().starts_with('{'));
+        let file = has_file.then(|| field(item, "name")).flatten();
+        let file = file.and_then(|name| serde_json::from_str::<String>(name.get()).ok());
+        let identity = [
+            file.as_deref().map_or(&hash[..], str::as_bytes),
+            wanted.as_bytes(),
+        ]
+        .join(&0);
         self.0
             .push((Digest32::of(&identity).to_string()[..24].to_owned(), wanted));
     }
