@@ -167,6 +167,14 @@ async fn killed_run_is_reused_and_stale_or_edited_files_are_named() -> Result<()
         [project.read("out/a.txt")?, project.read("out/a.txt.old")?],
         ["aa", "edited"]
     );
+
+    // An earlier release recorded no runtime for JavaScript.
+    for record in fs::read_dir(&records)?.flatten() {
+        let text = fs::read_to_string(record.path())?;
+        fs::write(record.path(), text.replace(r#""runtime":"#, r#""other":"#))?;
+    }
+    let (_, stderr) = project.map("a c", flags).await?;
+    assert!(stderr.contains("runtime for this language"), "{stderr}");
     net.close().await
 }
 

@@ -4,6 +4,7 @@ use sdk::Client;
 use serde::{Deserialize, Serialize};
 use shared::ids::Digest32;
 use shared::language::Language;
+use shared::wire::ProtocolVersion;
 use ureq::http::Method;
 
 use crate::job::program::Program;
@@ -35,7 +36,7 @@ impl Inputs {
             options: hash(&(&it.seed, it.random, it.deterministic, gpu)),
             time_zone: it.time_zone.clone(),
             locale: Some(it.locale.as_deref().unwrap_or("en-US").to_owned()),
-            runtime: it.language.and_then(|it| runtime_of(it, client)),
+            runtime: runtime_of(it.language.unwrap_or(Language::Javascript), client),
         }
     }
 
@@ -69,13 +70,16 @@ impl Inputs {
     }
 }
 
-/// Returns the ETag of the server's runtime for a language. The server itself compares wheels.
+/// Identifies the runtime for a language: the sandbox by the worker protocol's version, and a bundle by its ETag on the
+/// server. The server itself compares wheels.
 fn runtime_of(language: Language, client: &Client) -> Option<String> {
+    let sandbox = ProtocolVersion::CURRENT.0;
     let path = match language {
-        Language::Javascript => return None,
+        Language::Javascript => return Some(sandbox.to_string()),
         Language::Python => "/assets/python.pack",
         Language::Wasm => "/assets/wasm.pack",
     };
     let reply = client.ask(Method::HEAD, path, None).ok()?;
-    Some(reply.header("etag")?.trim_start_matches("W/").to_owned())
+    let bundle = reply.header("etag")?.trim_start_matches("W/");
+    Some(format!("{sandbox} {bundle}"))
 }
