@@ -20,7 +20,7 @@ def run():
         'grouped series': (by_room.volts.sum(), ''),
         'row': (frame.iloc[0], ''),
         'repeated column': (pd.concat([frame.volts, frame.volts], axis=1), 'a repeated column name'),
-        'levels': (by_room.agg({'volts': ['min', 'max']}), 'join them first'),
+        'levels': (by_room.agg({'volts': ['min', 'max']}), ''),
     }
     problems = []
     for name, (value, expected) in cases.items():
