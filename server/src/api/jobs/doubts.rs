@@ -1,7 +1,6 @@
 //! Refuses a program that may use a column about which its dataset has a doubt.
 //!
-//! The source is searched, not parsed. A program is spared only if it visibly takes nothing from its item but other
-//! columns, so a form that is not recognised counts as a use.
+//! A program is spared only if it visibly takes nothing from its item but other columns.
 
 use std::collections::BTreeSet;
 
@@ -9,6 +8,7 @@ use http_api::DatasetView;
 use serde_json::Value;
 use shared::language::Language;
 
+use super::item_use::{ItemUse, is_in_word, item_use};
 use crate::http::problem::ApiError;
 
 /// `body` is the submission, and `code` the source of a program that is not compiled.
@@ -59,188 +59,6 @@ fn fields_of_first_item(dataset: &DatasetView) -> Vec<String> {
     let first = dataset.sample.first().map_or("", |item| item.get());
     let fields: Fields = serde_json::from_str(first).unwrap_or_default();
     fields.into_keys().collect()
-}
-
-/// What a program does with its item, from the least to the most that it may read.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum ItemUse {
-    /// It takes fields by their literal names, or nothing.
-    Fields,
-    /// It also returns the item, or copies it into an object.
-    PassedOn,
-    Unknown,
-}
-
-fn is_in_word(letter: char) -> bool {
-    letter.is_alphanumeric() || matches!(letter, '_' | '$')
-}
-
-/// Splits `text` after its first word, which may be empty.
-fn split_word(text: &str) -> (&str, &str) {
-    let text = text.trim_start();
-    text.split_at(text.find(|it| !is_in_word(it)).unwrap_or(text.len()))
-}
-
-/// Returns the text before and after each place where `name` is a word, and no property.
-fn occurrences<'c>(code: &'c str, name: &'c str) -> impl Iterator<Item = (&'c str, &'c str)> {
-    let places = code.match_indices(name);
-    let places = places.map(move |(at, _)| (&code[..at], &code[at + name.len()..]));
-    places.filter(|(before, after)| {
-        let is_property = before.ends_with('.') && !before.ends_with("...");
-        !is_property && !before.ends_with(is_in_word) && !after.starts_with(is_in_word)
-    })
-}
-
-fn item_use(code: &str, language: Language, columns: &[String]) -> ItemUse {
-    let is_comment = |line: &&str| {
-        let line = line.trim();
-        ["//", "#", "\"\"\""].iter().any(|it| line.starts_with(it))
-            || line.starts_with("/*") && line.ends_with("*/")
-    };
-    let code = Vec::from_iter(code.lines().filter(|it| !is_comment(it))).join("\n");
-    let entries = match language {
-        Language::Python => python_parameters(&code),
-        Language::Javascript | Language::Wasm => javascript_parameters(&code),
-    };
-    let Some(entries) = entries else {
-        return ItemUse::Unknown;
-    };
-    // The text from each declaration on is known by its length.
-    let declared = Vec::from_iter(entries.iter().map(|it| it.trim_start().len()));
-    let mut names = BTreeSet::from(["item", "arguments"]);
-    for parameters in entries {
-        let (name, rest) = split_word(parameters);
-        let list = rest.split(')').next().unwrap_or_default();
-        let list = list.split("=>").next().unwrap_or_default();
-        let is_pattern = name.is_empty() && list.starts_with('{');
-        if list.contains("**") || list.contains("...") || is_pattern && list.contains('[') {
-            return ItemUse::Unknown;
-        }
-        // Python passes a field to a parameter of its name, unless the function looks into it.
-        let is_field = language == Language::Python
-            && columns.iter().any(|it| it == name)
-            && !occurrences(&code, name).any(|(_, after)| after.starts_with(['[', '.']));
-        if !name.is_empty() && !is_field {
-            names.insert(name);
-        }
-    }
-    let uses = names.into_iter().flat_map(|name| {
-        occurrences(&code, name)
-            .filter(|(_, after)| !declared.contains(&(name.len() + after.len())))
-            .map(|(before, after)| use_between(before.trim_end(), after))
-            .max()
-    });
-    uses.max().unwrap_or(ItemUse::Fields)
-}
-
-/// Classifies one mention of the item.
-fn use_between(before: &str, after: &str) -> ItemUse {
-    let after = after.trim_prefix("?.");
-    let key = (after.strip_prefix('[')).or_else(|| after.strip_prefix(".get("));
-    let (property, rest) = split_word(after.trim_prefix('.'));
-    let is_field = match key {
-        Some(key) => is_literal(key),
-        None => {
-            !after.starts_with(char::is_whitespace)
-                && !property.is_empty()
-                && !rest.starts_with('(')
-        }
-    };
-    let is_whole = after
-        .trim_start_matches(' ')
-        .chars()
-        .next()
-        .is_none_or(|it| ",;}\n".contains(it));
-    let ends_with = |starts: &[&str]| starts.iter().any(|it| before.ends_with(it));
-    if is_field || is_whole && is_plain_pattern(before) {
-        ItemUse::Fields
-    } else if is_whole && ends_with(&["return", "=>", "...", "**"]) {
-        ItemUse::PassedOn
-    } else {
-        ItemUse::Unknown
-    }
-}
-
-/// Whether a subscript or an argument is one string literal.
-fn is_literal(key: &str) -> bool {
-    let mut letters = key.trim_start().chars();
-    let quote = letters.next().filter(|it| matches!(it, '"' | '\''));
-    let rest = quote.and_then(|quote| letters.as_str().split_once(quote));
-    rest.is_some_and(|(_, rest)| rest.trim_start().starts_with([']', ')', ',']))
-}
-
-/// Whether a text ends like `{ width, margin } =`.
-fn is_plain_pattern(before: &str) -> bool {
-    let pattern = before
-        .strip_suffix('=')
-        .and_then(|it| it.trim_end().strip_suffix('}'));
-    pattern.is_some_and(|pattern| {
-        let start = pattern.trim_end_matches(|it: char| !"{}[.".contains(it));
-        start.ends_with('{')
-    })
-}
-
-/// Returns the code from the first parameter on, for each function that may get the item.
-fn python_parameters(code: &str) -> Option<Vec<&str>> {
-    /// More functions than this have no single entry point, and would make the search slow.
-    const MAX_FUNCTIONS: usize = 8;
-    let is_top_level = |before: &str| {
-        let before = before.trim_suffix("async ");
-        before.is_empty() || before.ends_with('\n')
-    };
-    let functions = occurrences(code, "def").filter(|(before, _)| is_top_level(before));
-    let mut functions = Vec::from_iter(functions.map(|(_, after)| split_word(after)));
-    let has_run = functions.iter().any(|(name, _)| *name == "run");
-    functions.retain(|(name, _)| *name == "run" || !has_run && !name.starts_with('_'));
-    // The function may also be imported or assigned.
-    if !has_run && occurrences(code, "run").next().is_some() || functions.len() > MAX_FUNCTIONS {
-        return None;
-    }
-    (functions.into_iter())
-        .map(|(_, rest)| rest.trim_start().strip_prefix('('))
-        .collect()
-}
-
-/// The same for the default export. A body has none, and gets the global `item`.
-fn javascript_parameters(code: &str) -> Option<Vec<&str>> {
-    let exported = match (
-        code.rsplit_once("export default"),
-        code.rsplit_once(" as default"),
-    ) {
-        (Some((_, function)), _) => function,
-        (None, Some((before, _))) => &code[before.trim_end_matches(is_in_word).len()..],
-        (None, None) => {
-            // A body that does not name the item may return a function, which is called with it.
-            let has_function = code.contains("=>") || code.contains("function");
-            let is_body = !code.contains("export")
-                && (!has_function || occurrences(code, "item").next().is_some());
-            return is_body.then(Vec::new);
-        }
-    };
-    let parameters = parameters_of(exported).or_else(|| {
-        let (name, _) = split_word(exported);
-        let mut places = occurrences(code, name).filter(|_| !name.is_empty());
-        places.find_map(|(before, after)| {
-            match before.trim_end_matches([' ', '*']).ends_with("function") {
-                true => after.trim_start().strip_prefix('('),
-                false => parameters_of(after.trim_start().strip_prefix('=')?),
-            }
-        })
-    });
-    parameters.map(|it| vec![it])
-}
-
-/// Returns the code from the first parameter on, if it starts with a function.
-fn parameters_of(code: &str) -> Option<&str> {
-    let code = match split_word(code) {
-        ("async", rest) => rest,
-        _ => code,
-    };
-    match split_word(code) {
-        ("function", rest) => rest.split_once('(').map(|(_, parameters)| parameters),
-        ("", rest) => rest.strip_prefix('('),
-        (_, rest) => rest.trim_start().starts_with("=>").then_some(code),
-    }
 }
 
 #[cfg(test)]
