@@ -102,6 +102,8 @@ test('arguments and fields reach their parameters, and defaults stay', async () 
     ['def run(sample): return sample["reads"]', {}, { sample: 'a', reads: 7 }, 7],
     ['def run(item, index=0): return item', {}, 3, 3],
     ['def run(item, args=None): return args', { any: 1 }, 0, { any: 1 }],
+    ['[item["index"], index]', {}, { index: 7 }, [7, 0]],
+    ['from random import seed\nseed(1)\n[index for index in (1, 2)]', {}, { seed: 7, index: 7 }, [1, 2]],
     ['def run(units="K"): return units', {}, undefined, 'K'],
     ['rate = float(rate)\nrate + args["more"]', { rate: '2', more: 1 }, undefined, 3],
   ]) {
@@ -118,6 +120,9 @@ test('a name with two sources or without a taker fails the whole job', async () 
     ['rate = 0.25\nrate', { rate: 1 }, {}, /argument `rate`/],
     ['def run(item, rate): return rate', { rate: 1 }, { rate: 2 }, /`rate` is both an argument and a field/],
     ['def run(item, index): return index', {}, { index: 2 }, /`index` is both a field of the item and its number/],
+    ['def run(name, args): return args', {}, { name: 'a', args: '-v' }, /`args` is both a field of the item and a value/],
+    ['def run(name, job): return job == "cook"', {}, { name: 'a', job: 'cook' }, /`job` is both a field of the item and a value/],
+    ['seed + 1', {}, { seed: 2 }, /`seed` is both a field of the item and a value/],
     ['def run(item, index=0): return index', {}, {}, /`index` has a default/],
   ]) {
     const { error, stack } = await call(job(code, { args, hasItems: true }), item);

@@ -8,6 +8,7 @@ mod control;
 mod data_limits;
 mod doubts;
 mod events;
+mod grid_names;
 mod item_use;
 mod list;
 pub(crate) mod logs;

@@ -33,6 +33,7 @@ class Script:
     def __init__(self, tree):
         self.wants_job = reads_job(tree)
         self.takers = parameters.takers_of_script(tree)
+        self.globals = parameters.globals_of_script(tree)
         self.last = None
         if tree.body and isinstance(tree.body[-1], ast.Expr):
             self.last = compile(ast.Expression(tree.body.pop().value), FILE, 'eval')
@@ -42,6 +43,7 @@ class Script:
         parameters.check_takers(inputs.arguments(), self.takers)
         known = inputs.properties() | inputs.arguments()
         if has_item:
+            parameters.check_globals(self.globals, known, item)
             known['item'] = item
         names = module_of('__main__', **{name: value for name, value in known.items() if name.isidentifier()})
         if job is not None:

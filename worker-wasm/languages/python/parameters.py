@@ -44,6 +44,8 @@ class Usage:
         self.keys: dict[str, set[str]] = {}
         #: The names that are evidently dicts.
         self.dicts: set[str] = set()
+        #: The names that the program itself gives a value.
+        self.bound: set[str] = set()
         self._read_whole: set[str] = set()
         declared, looked_up = set(), set()
         # A node comes before its children.
@@ -67,8 +69,11 @@ class Usage:
                     self.read.add(name)
                     if node not in looked_up:
                         self._read_whole.add(name)
+                case ast.Name(name) | ast.FunctionDef(name) | ast.alias(name, None) | ast.alias(_, str(name)):
+                    self.bound.add(name)
                 case ast.arg(name):
                     declared.add(name)
+        self.bound |= declared
         self.unused_parameters = declared - self.read
 
     def may_read_any_key(self, name: str) -> bool:
@@ -98,6 +103,22 @@ def takers_of_script(tree: ast.Module) -> set[str] | None:
             case ast.Assign([ast.Name(name)]) | ast.AnnAssign(ast.Name(name), _, ast.expr()) if name not in read:
                 overwritten.add(name)
     return (read - overwritten) | usage.keys.get('args', set())
+
+
+def globals_of_script(tree: ast.Module) -> set[str]:
+    """The names that a script can only get from the job, except for those that it also looks up in its item."""
+    usage = Usage(tree)
+    return usage.read - usage.bound - usage.keys.get('item', set())
+
+
+def check_globals(names: set[str], values: Collection[str], item: Any) -> None:
+    """Refuses a global that gets one of the job's `values`, although the item has a field of its name."""
+    for name in values:
+        if name in names and isinstance(item, dict) and name in item:
+            raise ArgumentError(
+                f'`{name}` is both a field of the item and a value of the job: read `item["{name}"]` for the field, '
+                'or rename the field'
+            )
 
 
 class Signature:
@@ -135,6 +156,12 @@ class Signature:
         check_takers(arguments, self._takers)
         # `def run(spin, angle)` wants two fields, and `def run(sample): sample['id']` the whole item.
         is_spread = self._item != 'item' and self._item in fields and self._item not in self._usage.dicts
+        for name in ('args', 'job') if job is not None else ('args',):
+            if is_spread and name in self._parameters and name in fields:
+                raise ArgumentError(
+                    f'`{name}` is both a field of the item and a value of the job: '
+                    f'call the first parameter `item`, and read `item["{name}"]` for the field'
+                )
         given, named = [], {}
         for name, parameter in self._parameters.items():
             is_item = name == self._item and not is_spread

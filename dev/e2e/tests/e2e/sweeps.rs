@@ -132,6 +132,12 @@ async fn best_rows_are_saved_as_tables_also_before_the_end_and_infinity_costs_on
         assert!(saved(name)?.starts_with(magic.as_bytes()), "{name}");
     }
 
+    let line = "map @p.js --grid x=1 --reducer top:x --json";
+    for line in [line, "watch last", "watch last --json"] {
+        let ran = run(&net, line, "({x}) => ({x, low: -Infinity})").await?;
+        assert_says(&ran, 0, r#""low":-1e999"#);
+    }
+
     let line = "map @p.js --grid x=1..9 --reducer bottom:score --detach";
     let hangs = "({x}) => x > 1 ? new Promise((go) => setTimeout(go, 1e6)) : {score: 777}";
     let id = run(&net, line, hangs).await?.stdout.trim().to_owned();
@@ -202,6 +208,11 @@ async fn mistakes_are_reported_and_finished_results_are_kept() -> Result<()> {
         &run(&net, "map @p.js --grid n=1..2..0", "1").await?,
         2,
         "step of zero",
+    );
+    assert_says(
+        &run(&net, "map @p.js --grid angel=1,2", "({angle = 5}) => angle").await?,
+        1,
+        "does not take the grid's 'angel'",
     );
     let huge = run(&net, "map @p.js --grid a=1..20000 --grid b=1..20000", "1").await?;
     assert_says(&huge, 2, "400000000 items");

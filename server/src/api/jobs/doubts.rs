@@ -35,7 +35,7 @@ pub(super) fn check(
         Language::Javascript | Language::Python => {
             let columns = Vec::from_iter(dataset.columns.iter().map(|it| it.name.clone()));
             let columns = [columns, fields_of_first_item(dataset)].concat();
-            match item_use(code, language, &columns) {
+            match item_use(code, language, &columns).0 {
                 ItemUse::Fields => false,
                 ItemUse::PassedOn => !columns.iter().any(|it| names(it)),
                 ItemUse::Unknown => true,

@@ -36,7 +36,13 @@ fn occurrences<'c>(code: &'c str, name: &'c str) -> impl Iterator<Item = (&'c st
     })
 }
 
-pub(super) fn item_use(code: &str, language: Language, columns: &[String]) -> ItemUse {
+/// Also returns the names that the program visibly takes: fields, and in Python all parameters but the item's.
+pub(super) fn item_use(
+    code: &str,
+    language: Language,
+    columns: &[String],
+) -> (ItemUse, BTreeSet<String>) {
+    let mut taken = BTreeSet::new();
     let is_comment = |line: &&str| {
         let line = line.trim();
         ["//", "#", "\"\"\""].iter().any(|it| line.starts_with(it))
@@ -48,8 +54,10 @@ pub(super) fn item_use(code: &str, language: Language, columns: &[String]) -> It
         Language::Javascript | Language::Wasm => javascript_parameters(&code),
     };
     let Some(entries) = entries else {
-        return ItemUse::Unknown;
+        return (ItemUse::Unknown, taken);
     };
+    // Of several public functions, none gets the item: they belong to a script.
+    let is_entry_point = entries.len() == 1;
     // The text from each declaration on is known by its length.
     let declared = Vec::from_iter(entries.iter().map(|it| it.trim_start().len()));
     let mut names = BTreeSet::from(["item", "arguments"]);
@@ -59,7 +67,13 @@ pub(super) fn item_use(code: &str, language: Language, columns: &[String]) -> It
         let list = list.split("=>").next().unwrap_or_default();
         let is_pattern = name.is_empty() && list.starts_with('{');
         if list.contains("**") || list.contains("...") || is_pattern && list.contains('[') {
-            return ItemUse::Unknown;
+            return (ItemUse::Unknown, taken);
+        }
+        if is_pattern {
+            taken.extend(names_in_list(&rest[1..]));
+        } else if language == Language::Python && is_entry_point {
+            let is_item = |it: &String| it == name && !columns.contains(it);
+            taken.extend(names_in_list(parameters).filter(|it| !is_item(it)));
         }
         // Python passes a field to a parameter of its name, unless the function looks into it.
         let is_field = language == Language::Python
@@ -69,27 +83,44 @@ pub(super) fn item_use(code: &str, language: Language, columns: &[String]) -> It
             names.insert(name);
         }
     }
-    let uses = names.into_iter().flat_map(|name| {
-        occurrences(&code, name)
-            .filter(|(_, after)| !declared.contains(&(name.len() + after.len())))
-            .map(|(before, after)| use_between(before.trim_end(), after))
-            .max()
-    });
-    uses.max().unwrap_or(ItemUse::Fields)
+    let mut widest = ItemUse::Fields;
+    for name in names {
+        for (before, after) in occurrences(&code, name) {
+            if !declared.contains(&(name.len() + after.len())) {
+                widest = widest.max(use_between(before.trim_end(), after, &mut taken));
+            }
+        }
+    }
+    (widest, taken)
 }
 
-/// Classifies one mention of the item.
-fn use_between(before: &str, after: &str) -> ItemUse {
+/// Returns the first word of each element of a list of parameters or a pattern, given the text after its opening bracket.
+fn names_in_list(text: &str) -> impl Iterator<Item = String> {
+    let (mut starts, mut depth) = (vec![0], 0);
+    for (at, letter) in text.char_indices() {
+        match letter {
+            '(' | '[' | '{' => depth += 1,
+            ')' | ']' | '}' if depth == 0 => break,
+            ')' | ']' | '}' => depth -= 1,
+            ',' if depth == 0 => starts.push(at + 1),
+            _ => {}
+        }
+    }
+    let elements = starts.into_iter().map(|at| &text[at..]);
+    let names = elements.map(|it| literal(it, &[':']).unwrap_or(split_word(it).0));
+    names.filter(|it| !it.is_empty()).map(str::to_owned)
+}
+
+/// Classifies one mention of the item, and adds the fields that it names to `taken`.
+fn use_between(before: &str, after: &str, taken: &mut BTreeSet<String>) -> ItemUse {
     let after = after.trim_prefix("?.");
     let key = (after.strip_prefix('[')).or_else(|| after.strip_prefix(".get("));
     let (property, rest) = split_word(after.trim_prefix('.'));
-    let is_field = match key {
-        Some(key) => is_literal(key),
-        None => {
-            !after.starts_with(char::is_whitespace)
-                && !property.is_empty()
-                && !rest.starts_with('(')
-        }
+    let field = match key {
+        Some(key) => literal(key, &[']', ')', ',']),
+        None => Some(property).filter(|it| {
+            !after.starts_with(char::is_whitespace) && !it.is_empty() && !rest.starts_with('(')
+        }),
     };
     let is_whole = after
         .trim_start_matches(' ')
@@ -97,7 +128,11 @@ fn use_between(before: &str, after: &str) -> ItemUse {
         .next()
         .is_none_or(|it| ",;}\n".contains(it));
     let ends_with = |starts: &[&str]| starts.iter().any(|it| before.ends_with(it));
-    if is_field || is_whole && is_plain_pattern(before) {
+    if let Some(field) = field {
+        taken.insert(field.to_owned());
+        ItemUse::Fields
+    } else if is_whole && let Some(pattern) = plain_pattern(before) {
+        taken.extend(names_in_list(pattern));
         ItemUse::Fields
     } else if is_whole && ends_with(&["return", "=>", "...", "**"]) {
         ItemUse::PassedOn
@@ -106,23 +141,20 @@ fn use_between(before: &str, after: &str) -> ItemUse {
     }
 }
 
-/// Whether a subscript or an argument is one string literal.
-fn is_literal(key: &str) -> bool {
-    let mut letters = key.trim_start().chars();
-    let quote = letters.next().filter(|it| matches!(it, '"' | '\''));
-    let rest = quote.and_then(|quote| letters.as_str().split_once(quote));
-    rest.is_some_and(|(_, rest)| rest.trim_start().starts_with([']', ')', ',']))
+/// Returns the content of the string literal at the start of `text`, if one of `ends` follows it.
+fn literal<'c>(text: &'c str, ends: &[char]) -> Option<&'c str> {
+    let mut letters = text.trim_start().chars();
+    let quote = letters.next().filter(|it| matches!(it, '"' | '\''))?;
+    let (content, rest) = letters.as_str().split_once(quote)?;
+    rest.trim_start().starts_with(ends).then_some(content)
 }
 
-/// Whether a text ends like `{ width, margin } =`.
-fn is_plain_pattern(before: &str) -> bool {
-    let pattern = before
-        .strip_suffix('=')
-        .and_then(|it| it.trim_end().strip_suffix('}'));
-    pattern.is_some_and(|pattern| {
-        let start = pattern.trim_end_matches(|it: char| !"{}[.".contains(it));
-        start.ends_with('{')
-    })
+/// Returns the text between the braces, if `before` ends like `{ width, margin = 0.5 } =`.
+fn plain_pattern(before: &str) -> Option<&str> {
+    let unclosed = before.strip_suffix('=')?.trim_end().strip_suffix('}')?;
+    let start = unclosed.trim_end_matches(|it: char| !"{}[".contains(it));
+    let pattern = &unclosed[start.len()..];
+    (start.ends_with('{') && !pattern.contains("...")).then_some(pattern)
 }
 
 /// Returns the code from the first parameter on, for each function that may get the item.

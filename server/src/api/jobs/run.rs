@@ -16,7 +16,9 @@ use store::random;
 
 use super::results::flag;
 use super::submit::accept;
-use super::{checking, data_limits, doubts, long_integers, missing_inputs, reuse, stored_file};
+use super::{
+    checking, data_limits, doubts, grid_names, long_integers, missing_inputs, reuse, stored_file,
+};
 use crate::api::extract::ApiClient;
 use crate::api::idempotency::{Origin, Submission};
 use crate::api::{packages, retention};
@@ -130,6 +132,7 @@ async fn find(
             Source::File(_) => found.code.as_deref().unwrap_or_default(),
         };
         doubts::check(&view, body, request.language, code)?;
+        grid_names::check(&view, body, request.language, code)?;
         found.data = Some((view.items, view.bytes));
     }
     Ok((found, files))

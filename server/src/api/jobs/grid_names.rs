@@ -1,0 +1,117 @@
+//! Refuses a program that would use another value than the one that its grid gives.
+//!
+//! A name that the program does not take may only repeat the runs, as `trial=1..10` does. It is a mistake if the program
+//! has that name from another source, or takes a name that has no source.
+
+use http_api::{DataFormat, DatasetView};
+use serde_json::Value;
+use shared::language::Language;
+
+use super::item_use::{ItemUse, is_in_word, item_use};
+use crate::http::problem::ApiError;
+
+const SHARD_PROPERTIES: [&str; 5] = ["index", "offset", "seed", "shard", "units"];
+const OTHER_PARAMETERS: [&str; 3] = ["args", "item", "job"];
+
+/// `body` is the submission, and `code` the source of a program that is not compiled.
+pub(super) fn check(
+    dataset: &DatasetView,
+    body: &Value,
+    language: Language,
+    code: &str,
+) -> Result<(), ApiError> {
+    if dataset.format != DataFormat::Grid || language == Language::Wasm {
+        return Ok(());
+    }
+    let names = Vec::from_iter(dataset.columns.iter().map(|it| it.name.clone()));
+    let mistake = find_mistake(&names, &body["args"], language, code);
+    mistake.map_or(Ok(()), |message| Err(ApiError::BadRequest(message)))
+}
+
+fn find_mistake(names: &[String], args: &Value, language: Language, code: &str) -> Option<String> {
+    let (kind, taken) = item_use(code, language, names);
+    if kind == ItemUse::Unknown {
+        return None;
+    }
+    let is_of_job = |name: &str| SHARD_PROPERTIES.contains(&name) || args.get(name).is_some();
+    let is_in_code = |name: &str| code.split(|it| !is_in_word(it)).any(|word| word == name);
+    let ignored = Vec::from_iter(names.iter().filter(|it| !taken.contains(*it)));
+    if let Some(name) = ignored.iter().find(|it| is_of_job(it) && is_in_code(it)) {
+        return Some(format!(
+            "'{name}' is both a name of the grid and a value of the job, and the program does not take the grid's. \
+             Read it as item[\"{name}\"], or give it another name in the grid."
+        ));
+    }
+    // Only Python gives the job's values to the same parameters as the fields.
+    let is_given = |name: &str| {
+        language == Language::Python && (is_of_job(name) || OTHER_PARAMETERS.contains(&name))
+    };
+    let missing = (taken.iter()).find(|it| !names.contains(it) && !is_given(it))?;
+    let name = ignored.first()?;
+    Some(format!(
+        "The program does not take the grid's '{name}', and takes '{missing}', which the grid does not have. \
+         Correct the name. If '{name}' only repeats the runs, let the program take it too, or add '{missing}' to the grid."
+    ))
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    fn mistake(names: &str, code: &str) -> Option<String> {
+        let names = Vec::from_iter(names.split(' ').map(str::to_owned));
+        let (language, code) = match code.strip_prefix("js: ") {
+            Some(code) => (Language::Javascript, code),
+            None => (Language::Python, code),
+        };
+        find_mistake(&names, &json!({"rate": 1}), language, code)
+    }
+
+    #[test]
+    fn misspelt_name_is_refused() {
+        for code in [
+            "def run(spin, angle=5):\n    return spin * angle",
+            "def f(item, box=(1, 2), *, angle: float = 5):\n    return item['spin'] * angle",
+            "def run(row):\n    return row['spin'] * row.get('angle', 5)",
+            "item['spin'] * item.get('angle', 5)",
+            "js: export default ({ spin, angle = 5 }) => spin * angle",
+            "js: export default (row) => ({ ...row, far: row.spin * (row.angle ?? 5) })",
+            "js: const { 'spin': turns, angle = 0.5 } = item;\nreturn turns * angle",
+        ] {
+            assert_eq!(mistake("spin angle", code), None, "{code}");
+            let message = mistake("spin angel", code).expect(code);
+            assert!(message.contains("'angel', and takes 'angle'"), "{message}");
+        }
+    }
+
+    #[test]
+    fn name_with_another_source_is_refused() {
+        for (name, code) in [
+            ("seed", "import random\nrandom.seed(seed)\nrandom.random()"),
+            ("seed", "js: export default (item, { seed }) => seed"),
+            ("rate", "js: return args.rate"),
+        ] {
+            assert!(mistake(name, code).expect(code).contains("is both"));
+        }
+        assert_eq!(mistake("seed", "def run(seed):\n    return seed"), None);
+        assert_eq!(mistake("seed", "js: return item.seed"), None);
+    }
+
+    #[test]
+    fn name_may_only_repeat_the_runs() {
+        for code in [
+            "def run(spin, seed, job, rate=2):\n    return spin * seed * rate",
+            "def run(_):\n    return 1",
+            "def run(spin, trial, angle=5):\n    return spin * angle",
+            "def run(spin, angle=5, **others):\n    return spin * angle",
+            "def f(a, b=1): pass\ndef g(): pass\nf(item['spin'])",
+            "js: export default ({ spin }, { args }) => spin * args.rate * Math.random()",
+            "js: export default (item) => simulate(item) * (item.angle ?? 5)",
+            "js: return 1",
+        ] {
+            assert_eq!(mistake("spin trial", code), None, "{code}");
+        }
+    }
+}
