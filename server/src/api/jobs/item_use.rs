@@ -1,4 +1,4 @@
-//! What a program takes from its item.
+//! The fields that a program takes from its item.
 //!
 //! The source is searched, not parsed, so a form that is not recognised may read any field.
 
