@@ -206,7 +206,8 @@ let computed = null;
 /** @type {(asked: string, shard: number, outcome: string, drawn: string | null) => void} */
 const remember = (asked, shard, outcome, drawn) => {
   const { ok, returnValue } = parseKeepingDigits(outcome);
-  const row = JSON.stringify({ index: shard, value: returnValue });
+  // A request cannot hold an infinity, and with another value in its place, honest devices would count as wrong.
+  const row = outcome.includes('1e999') ? '' : JSON.stringify({ index: shard, value: returnValue });
   const seed = drawn === null ? '' : `"seed":"${drawn}",`;
   computed = ok ? { asked, members: `${seed}"knownResults":[${row}]` } : null;
 };

@@ -185,6 +185,9 @@ async fn try_runs_first_shard_locally_and_counts_towards_quorum() -> Result<()> 
     assert!(contains(&known.stderr, tried), "{}", known.stderr);
     assert!(contains(&known.stdout, "\"n\": 5"), "{}", known.stdout);
 
+    let infinite = run("far.js", "return [1 / 0]", &[]).await?;
+    assert_eq!(infinite.stdout, "[1e999]\n", "{}", infinite.stderr);
+
     let file = directory.path().join("prices.csv");
     std::fs::write(&file, "price\n9.5\n7\n")?;
     let program = directory.path().join("twice.py");
