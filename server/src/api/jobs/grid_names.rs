@@ -42,6 +42,12 @@ fn find_mistake(names: &[String], args: &Value, language: Language, code: &str) 
              Read it as item[\"{name}\"], or give it another name in the grid."
         ));
     }
+    if let Some(name) = (ignored.iter()).find(|it| is_in_code("args") && is_in_code(it)) {
+        return Some(format!(
+            "The program names '{name}', but does not take it from its item, where the grid puts it. A grid's values are \
+             not in args. Read it as item[\"{name}\"], or give it another name in the grid."
+        ));
+    }
     // Only Python gives the job's values to the same parameters as the fields.
     let is_given = |name: &str| {
         language == Language::Python && (is_of_job(name) || OTHER_PARAMETERS.contains(&name))
@@ -97,6 +103,18 @@ mod tests {
         }
         assert_eq!(mistake("seed", "def run(seed):\n    return seed"), None);
         assert_eq!(mistake("seed", "js: return item.seed"), None);
+    }
+
+    #[test]
+    fn name_that_is_read_from_the_arguments_is_refused() {
+        for code in [
+            "js: export default ({ spin }, { args: { angle = 5 } }) => spin * angle",
+            "js: export default (item, job) => item.spin * (job.args.angle ?? 5)",
+            "def run(spin, args):\n    return spin * args.get('angle', 5)",
+        ] {
+            let message = mistake("spin angle", code).expect(code);
+            assert!(message.contains("not in args"), "{message}");
+        }
     }
 
     #[test]
