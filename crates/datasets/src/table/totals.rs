@@ -27,7 +27,7 @@ const SUMS: [&str; 15] = [
     "suma",
     "soma",
 ];
-/// Those of [`SUMS`] that are also names of people and places.
+/// The words in [`SUMS`] that are also names of people and places.
 const NAMES: [&str; 4] = ["sum", "somme", "suma", "soma"];
 /// The words that may precede one of [`SUMS`] in a plain label.
 const PREFIXES: [&str; 3] = ["grand", "sub", "sous"];

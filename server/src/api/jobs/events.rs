@@ -87,7 +87,7 @@ pub(crate) struct Events {
 struct Event {
     #[serde(flatten)]
     fields: Map<String, Value>,
-    /// It stays text, because a [`Value`] cannot hold an infinity or a long integer.
+    /// The result stays text, because a [`Value`] cannot hold an infinity or a long integer.
     #[serde(skip_serializing_if = "Option::is_none")]
     result: Option<Box<RawValue>>,
 }

@@ -6,12 +6,12 @@ use std::collections::BTreeSet;
 
 use shared::language::Language;
 
-/// What a program does with its item, from the least to the most that it may read.
+/// A program's use of its item, from the least to the most that it may read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum ItemUse {
-    /// It takes fields by their literal names, or nothing.
+    /// The program takes fields by their literal names, or nothing.
     Fields,
-    /// It also returns the item, or copies it into an object.
+    /// The program also returns the item, or copies it into an object.
     PassedOn,
     Unknown,
 }

@@ -77,7 +77,7 @@ pub(super) struct Archive {
     steps: VecDeque<Step>,
     /// The stored files that `steps` name.
     files: ReadableFiles,
-    /// Those among them that are within the JSON of their result.
+    /// The files that are within the JSON of their result.
     inline: Option<InlineFiles>,
     index_bytes: usize,
     /// `None` once the archive is complete.
