@@ -441,3 +441,23 @@ def test_notebook_with_autoreload_gets_the_edited_code(state, tmp_path, options)
     done = subprocess.run(command, input=json.dumps(cells), cwd=tmp_path, text=True, capture_output=True, timeout=200)
     values = [(2, -2), (30, -30), (400, -5), (800, -5), (807, -5), (9, -4), (10, -6)]
     assert done.stdout.splitlines() == [str([(it, it) for it in pair]) for pair in values], done.stdout + done.stderr
+
+
+@pytest.mark.skipif(importlib.util.find_spec("IPython") is None, reason="IPython is not installed")
+def test_local_processes_get_reloaded_code_for_calls_that_cannot_be_sent(state, tmp_path):
+    def edit(factor):
+        code = f"def score(number, queue):\n    return number * {factor}\n"
+        return f"_ = open('model.py', 'w').write({code!r}); os.utime('model.py', (time.time() + {factor},) * 2)"
+
+    call = "print(pool.submit(model.score, 1, queue).result())"
+    cells = [
+        "%load_ext autoreload\n%autoreload 2",
+        f"import cluster_client, importlib, multiprocessing, os, time; {edit(0)}; import model",
+        "queue = multiprocessing.Manager().Queue()",
+        "pool = cluster_client.ClusterExecutor(hybrid=True, local_workers=1)",
+        *(call, edit(30), call),
+        *("%autoreload 0", edit(400), "_ = importlib.reload(model)", call),
+    ]
+    command = [sys.executable, "-c", SHELL]
+    done = subprocess.run(command, input=json.dumps(cells), cwd=tmp_path, text=True, capture_output=True, timeout=200)
+    assert done.stdout.split() == ["0", "30", "400"], done.stdout + done.stderr

@@ -41,6 +41,11 @@ def content_of(path: Path) -> bytes:
     return path.read_bytes()
 
 
+def latest_contents() -> dict[str, bytes]:
+    """The content of each of the user's source files when it was last loaded."""
+    return {file: contents[0] for file, contents in _contents.copy().items()}
+
+
 def is_editable(file: str) -> bool:
     """Whether a code object's file name is that of one of the user's files, not of a library or a notebook cell."""
     entry = linecache.cache.get(file, ())

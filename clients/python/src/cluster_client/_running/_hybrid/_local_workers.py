@@ -29,6 +29,7 @@ from ..._support._task import Outcome
 from .._dispatch import _exit
 from .._processes import _configured
 from .._processes._pool import LocalPool
+from .._processes._reloads import Reloads
 from .._tasks._attempt import first_error
 from .._tasks._task import Task
 from ._run import HybridRun
@@ -69,6 +70,7 @@ class LocalWorkers:
         is_guarded = _configured.is_under_main_guard()
         self._context, self._starts_as_usual = _configured.context_for(mp_context, is_guarded=is_guarded)
         self._statements = Statements()
+        self._reloads = Reloads()
         #: By whether their calls are packed, and whether those need the program's configuration.
         self._pools: dict[tuple[bool, bool], _Started] = {}
         #: The key of the latest code, with its global generators.
@@ -130,6 +132,7 @@ class LocalWorkers:
         factory = request and request.factory
         try:
             if request is None:  # The libraries that it uses are unknown.
+                self._retire_stale_processes()
                 self._pool_for(self._statements.executed(), {}, is_packed=False).call(task, on_end)
                 return
             assert isinstance(factory, ExactRequests)
@@ -140,6 +143,13 @@ class LocalWorkers:
             return
         reader = factory.reader(request.name, request.definitions, request.parts)
         pool.run(task, request, reader, factory.directory, on_end)
+
+    def _retire_stale_processes(self) -> None:
+        """A call that is not packed names its function, which a process would find in a module of before a reload."""
+        if self._reloads.have_happened():
+            for (is_packed, _), started in self._pools.items():
+                if not is_packed:
+                    started.pool.shutdown(wait=False)
 
     def _generators_of(self, code: Packed) -> Mapping[object, object]:
         """Returns the global generators of which each process needs its own. A single one can go on with a copy."""
