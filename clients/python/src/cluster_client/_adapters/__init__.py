@@ -3,7 +3,7 @@
 from .._codec import _registry
 from . import _attrs  # noqa: F401
 
-for _package in "stdlib numpy pandas scipy sklearn pydantic PIL mpmath pint lmfit matplotlib dask".split():  # noqa: SIM905
+for _package in "stdlib numpy pandas scipy sklearn pydantic PIL mpmath sympy pint lmfit matplotlib dask".split():  # noqa: SIM905
     _registry.MODULES[_package] = f"{__name__}._{_package.lower()}"
     _registry.PREFIXES[{"numpy": "np", "pandas": "pd", "mpmath": "mp"}.get(_package, _package)] = _package
 

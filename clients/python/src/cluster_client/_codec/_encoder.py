@@ -206,7 +206,7 @@ class Encoder:
             if depth >= _format.MAX_DEPTH:
                 raise Unsupported(_format.TOO_DEEP)
             self._depth += 1
-            encode = _BY_TYPE.get(kind) or _BY_NAME.get((kind.__module__.partition(".")[0], kind.__name__))
+            encode = _BY_TYPE.get(kind) or _BY_NAME.get((_format.package_of(kind), kind.__name__))
             node = encode(self, value) if encode else self._other(value)
             if scope and occurrence:
                 scope.current, occurrence.node, occurrence.end = parent, node, len(self._buffers)
@@ -339,7 +339,9 @@ class Encoder:
             return self._instance(value)
         from . import _records
 
-        node = _registry.of_module(kind.__module__).encode(self, value)
+        # A class that a library makes on demand, such as an undefined function of SymPy, may have no module.
+        adapter = _registry.of_module(kind.__module__) if kind.__module__ else _registry.of_bases(kind)
+        node = adapter.encode(self, value)
         if node is None and self.names_classes:
             node = _records.encode(self, value)
         if node is None:
@@ -510,7 +512,7 @@ def types_to_admit(
         try:
             encoder.attempt(value)
         except Unsupported as problem:
-            if problem.kind is None or problem.kind in needed:
+            if problem.kind is None or problem.kind in needed or _format.skipped_method(problem.kind, is_named=True):
                 return [], []
             needed.append(problem.kind)
         else:
