@@ -8,6 +8,7 @@ import shutil
 import subprocess
 import sys
 import tempfile
+import time
 import venv
 from pathlib import Path
 
@@ -15,7 +16,15 @@ import pytest
 import server
 from environment import COMPILED, Site
 
-from cluster_client import ClusterError, KeyRefused, Unreachable, use_device_versions
+from cluster_client import (
+    Cluster,
+    ClusterError,
+    ClusterExecutor,
+    DeviceDiffers,
+    KeyRefused,
+    Unreachable,
+    use_device_versions,
+)
 from cluster_client._api import _device_versions
 from cluster_client._packing._packages import _installer, _pins, _remedy
 from cluster_client._scripts import _install
@@ -90,17 +99,17 @@ def installer(monkeypatch):
 @pytest.mark.slow
 @pytest.mark.posix
 def test_printed_command_uses_the_devices_versions_and_leaves_the_environment_alone(state, site, tmp_path):
-    def run(*command):
-        return subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, timeout=200, check=True)
+    def run(*command, check=True):
+        return subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, timeout=200, check=check)
 
     offer(state, acme="1", acme_base="1")
     publish(tmp_path, "acme", "1", "acme-base")
     publish(tmp_path, "acme_base", "1")
     publish(tmp_path, "acme_base", "2")
     (tmp_path / "script.py").write_text(SCRIPT)
-    first = run(sys.executable, "-m", "cluster_client", "run", "--no-hybrid", "script.py", "seed=True")
-    assert first.stdout == "2 2 seed=True\n"
-    [command] = re.findall(r"for one run: `(.*)`", first.stderr)
+    first = run(sys.executable, "-m", "cluster_client", "run", "--no-hybrid", "script.py", "seed=True", check=False)
+    assert (first.returncode, first.stdout) == (1, "") and "another major version" in first.stderr
+    [command] = set(re.findall(r"for one run: `(.*)`", first.stderr))
 
     second = run(*shlex.split(command))
     assert second.stdout == "1 1 seed=True\n" and "note: installing acme==1 once" in second.stderr
@@ -125,6 +134,31 @@ def test_nothing_is_installed_if_this_python_lacks_a_version(state, site, tmp_pa
     assert (done.returncode, done.stdout) == (1, "")
     assert done.stderr.startswith("error: Your package index has no wheel of the devices' acme-new 1 for this Python")
     assert list(tmp_path.rglob("*.dist-info")) == [site.directory / "acme-2.dist-info"]
+
+
+@pytest.mark.parametrize("kind", ["exact", "json", "program", "hybrid"])
+def test_no_call_with_another_major_version_reaches_a_device(state, site, tmp_path, capsys, kind):
+    def version(_):
+        import acme
+
+        time.sleep(0.1)
+        return acme.VERSION
+
+    offer(state, acme="1")
+    if kind == "hybrid":
+        with ClusterExecutor(hybrid=True, local_workers=1, progress=False) as pool:
+            notes = ""
+            while "another major version" not in (notes := notes + capsys.readouterr().err):
+                assert set(pool.map(version, range(20))) == {"2"}
+        assert '"ignore", "acme is 2 on this machine and 1 on devices")' in notes
+    else:
+        (tmp_path / "program.py").write_text("import acme")
+        with (ClusterExecutor if kind == "exact" else Cluster)() as pool, pytest.raises(DeviceDiffers, match="major"):
+            if kind == "program":
+                pool.run(tmp_path / "program.py", packages=["acme"])
+            else:
+                pool.submit(version, 0).result()
+    assert state.jobs == []
 
 
 def test_process_that_has_imported_another_compiled_version_must_restart(state, site, installer):

@@ -429,20 +429,45 @@ def test_other_version_of_an_indirect_dependency_is_reported(site, user, version
     assert ["acme-core is 1.1" in it for it in session.warnings] == [True]
 
 
-def test_all_differences_of_versions_are_one_warning_for_the_process(site):
-    names = "acme_first", "acme_second", "acme_later"
-    for name in *names, "acme_unused":
-        site.install(name, {f"{name}/__init__.py": "", f"{name}/{COMPILED}": ""}, version="2")
-    importlib.import_module("acme_later")
-    sessions = [Session(**dict.fromkeys((*names, "acme_unused"), "1")) for _ in range(2)]
+def test_warning_names_only_the_used_packages_and_each_once_for_the_process(site):
+    names = "acme_first", "acme_second", "acme_unused"
+    for name in names:
+        site.install(name, {f"{name}/__init__.py": "", f"{name}/{COMPILED}": ""}, version="1.2")
+    importlib.import_module("acme_unused")
+    sessions = [Session(**dict.fromkeys(names, "1.1")) for _ in range(2)]
     for session in sessions:
         session.find("acme_first", "acme_second")
-        session.find("acme_later")
     [warning] = [it for session in sessions for it in session.warnings]
-    assert warning.count("is 2 on this machine and 1 on devices") == 3
-    assert "use_device_versions(['acme-first', 'acme-later', 'acme-second'])" in warning
+    assert "use_device_versions(['acme-first', 'acme-second'])" in warning and "unused" not in warning
     sessions[0].find("acme_unused")
-    assert "acme-unused is 2" in sessions[0].warnings[1]
+    assert "acme-unused is 1.2" in sessions[0].warnings[1] and "first" not in sessions[0].warnings[1]
+
+
+@pytest.mark.parametrize(
+    ("module", "wanted", "doubted"),
+    [
+        ("acme_frames", [], True),
+        ("acme_plots", [], True),
+        ("acme_graphs", [], False),
+        ("acme_graphs", ["acme-frames"], True),
+        ("acme_frames", ["acme-frames>=2"], True),
+        ("acme_frames", ["acme-frames==3.0"], False),
+        ("acme_arrays", [], False),
+        ("acme_zones", [], False),
+    ],
+)
+def test_other_major_version_is_a_doubt_only_for_code_that_uses_the_package(site, module, wanted, doubted):
+    for name, version in ("acme_frames", "2.3"), ("acme_arrays", "2.5"), ("acme_zones", "2025.1"):
+        site.install(name, {f"{name}/__init__.py": "", f"{name}/{COMPILED}": ""}, "acme-helper", version=version)
+    site.install("acme_helper", {"acme_helper.py": ""}, version="24")
+    site.install("acme_plots", {"acme_plots.py": ""}, "acme-frames>=1")
+    site.install("acme_graphs", {"acme_graphs.py": ""}, "acme-frames; extra == 'default'")
+    session = Session(acme_frames="3.0", acme_arrays="2.4", acme_zones="2026.1", acme_helper="26", acme_graphs="1")
+    session.find("acme_frames", wanted=wanted)  # An earlier function of the session.
+    needs = Needs()
+    needs.note(module, "f()")
+    causes = [it.partition(", and")[0] for it in session.finder.doubts(wanted, needs)]
+    assert causes == ["acme-frames is 2.3 on this machine and 3.0 on devices"] * doubted
 
 
 @pytest.mark.parametrize(

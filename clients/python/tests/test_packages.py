@@ -110,9 +110,9 @@ def test_unavailable_package_is_named_in_the_error(find, wanted, modules, words)
 @pytest.mark.parametrize(("kind", "module"), [(Cluster, pytest), (ClusterExecutor, psutil)])
 def test_another_version_is_reported_once_before_anything_is_sent(state, kind, module):
     name = module.__name__
-    state.packages = [{"name": name, "version": "0.1", "imports": [name]}]
+    state.packages = [{"name": name, "version": f"{module.__version__.partition('.')[0]}.99", "imports": [name]}]
     with kind() as pool:
-        remedy = rf"and 0\.1 on devices\. To use the devices' versions, call .*use_device_versions\(\['{name}'\]\)"
+        remedy = rf"\.99 on devices\. To use the devices' versions, call .*use_device_versions\(\['{name}'\]\)"
         with warnings.catch_warnings(), pytest.raises(DeviceDiffers, match=remedy):
             warnings.simplefilter("error", DeviceDiffers)
             pool.submit(lambda: module.__name__)

@@ -183,7 +183,7 @@ def test_results_are_recomputed_after_a_package_version_changes(project, state):
 
 
 def test_results_of_code_with_packages_are_reused_without_a_server(project, state):
-    state.packages = [{"name": "numpy", "version": "0.1", "imports": ["numpy"]}]
+    state.packages = [{"name": "numpy", "version": "2.0", "imports": ["numpy"]}]
     first, _ = run(project, draws([1]), "--packages", "numpy")
     state.faults = [("", (503, {}))] * 1000
     second, errors = run(project, draws([1]), "--resume", "--packages", "numpy")
@@ -191,11 +191,11 @@ def test_results_of_code_with_packages_are_reused_without_a_server(project, stat
 
 
 def test_result_is_not_kept_under_the_package_versions_of_an_earlier_run(project, state):
-    state.packages = [{"name": "numpy", "version": "0.1", "imports": ["numpy"]}]
+    state.packages = [{"name": "numpy", "version": "2.0", "imports": ["numpy"]}]
     run(project, draws([1]), "--packages", "numpy")
-    state.packages[0]["version"], state.faults = "0.2", [("GET /api/packages", (503, {}))]
+    state.packages[0]["version"], state.faults = "2.1", [("GET /api/packages", (503, {}))]
     run(project, draws([2]), "--resume", "--packages", "numpy")
-    state.packages[0]["version"] = "0.1"
+    state.packages[0]["version"] = "2.0"
     assert "Reused 1 of 2 calls" in run(project, draws([1, 2]), "--ignore-changes", "--packages", "numpy")[1]
 
 

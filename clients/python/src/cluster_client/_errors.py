@@ -117,8 +117,19 @@ def active_filters() -> Any:
     return getattr(warnings, "_get_filters", lambda: warnings.filters)()
 
 
+#: The values of `run --accept`, as `words_of` returns them.
+ACCEPTED_DOUBTS: list[str] = []
+
+
+def words_of(text: str) -> str:
+    """Drops the punctuation that a shell might interpret, so that a doubt's text can be part of a command."""
+    return " ".join(re.findall(r"\w+(?:[./-]\w+)*", text))
+
+
 def has_consent(text: str) -> bool:
-    """Whether a filter ignores a `DeviceDiffers` by its class or its text. One that ignores all does not count."""
+    """Whether `--accept` or a filter accepts a doubt, by its text or class. A filter that ignores all does not."""
+    if any(f" {it} " in f" {words_of(advice(text))} " for it in ACCEPTED_DOUBTS):
+        return True
     for action, message, category, *_ in list(active_filters()):
         names_class = getattr(category, "__name__", None) == DeviceDiffers.__name__  # On a device, it is a stand-in.
         matches_text = message is None or message.match(advice(text))

@@ -8,7 +8,7 @@ from concurrent.futures import Future
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from .._errors import ClusterError
+from .._errors import ClusterError, doubt
 from .._packing._calls._batch_options import BatchOptions, Files
 from .._packing._calls._environment import Environment, variables_of
 from .._packing._calls._exact import PoolState
@@ -16,6 +16,7 @@ from .._packing._calls._json import JsonRequests
 from .._packing._calls._packing import JsonPacker, RecentFunction
 from .._packing._files._directories import expanded
 from .._packing._files._sharing import Sharing
+from .._packing._pickling._modules import Needs
 from .._support._options import CallOptions, JobOptions
 from .._support._task import Blob
 from .._transport._job import Job
@@ -147,9 +148,10 @@ class Cluster(BaseExecutor):
             items = self.dataset(items)
             for note in items.notes:
                 self._dispatcher.show_note(note)
-        found = self._connection.finder.find(
-            packages or () if language != "python" else self._options.packages if packages is None else packages
-        )
+        wanted = packages or () if language != "python" else self._options.packages if packages is None else packages
+        found = self._connection.finder.find(wanted)
+        for problem in self._connection.finder.doubts(wanted, Needs()):
+            doubt(problem)
         job = {
             "language": language,
             "program": add(path),

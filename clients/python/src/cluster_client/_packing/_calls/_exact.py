@@ -12,7 +12,7 @@ from typing import Any
 
 from ..._adapters import UNPICKLING
 from ..._codec import _registry
-from ..._errors import CannotTravel, doubt, has_consent
+from ..._errors import CannotTravel, doubt
 from ..._support._forking import no_fork
 from ..._support._notices import KINDS, Explain, Notices, Origin
 from ..._support._task import Part
@@ -180,6 +180,10 @@ class ExactRequests:
         for code in filter(None, (self._options.initializer, definitions)):
             self.batch_options.finder.check(self._options.packages, code.needs)
 
+    def _other_versions(self, definitions: Packed) -> list[str]:
+        codes = filter(None, (self._options.initializer, definitions))
+        return [it for code in codes for it in self.batch_options.finder.doubts(self._options.packages, code.needs)]
+
     def shared_bytes(self, call: Part) -> int:
         return self.files.shared_bytes(call)
 
@@ -212,13 +216,12 @@ class ExactRequests:
     def prepare_tentative(self, request: Request, listener: Listener | None) -> tuple[Request, ResultReader]:
         """Like `prepare`, for calls that a local process may run too. The reader returns a `TentativeResult`.
 
-        Raises `CannotTravel` if the calls must stay local, for example because a library setting cannot be sent.
+        Raises `CannotTravel` or `DeviceDiffers` if the calls must stay local, as for a setting that cannot be sent.
         """
         if self._is_local:
             raise ResultIsPickle(request.name)
         for problem in self._unsent_settings(request.definitions):
-            if not has_consent(problem):
-                raise CannotTravel(problem)
+            doubt(problem)
         self._warn_of_checks(request.definitions)
         prepared, reader = self._prepared(request, listener)
         return prepared, TentativeReader(reader)
@@ -284,9 +287,10 @@ class ExactRequests:
             warned.warn_once(_CHECKED_LOGS)
 
     def _unsent_settings(self, definitions: Packed) -> list[str]:
-        """Returns a message for each library setting that cannot be sent to devices, if the code uses the library."""
+        """Returns a message for each library of the code of which devices lack a setting or the major version."""
         packages = {module.partition(".")[0] for module in definitions.needs.imports}
         problems = [problem for package, problem in self.state.problems if package in packages]
+        problems += self._other_versions(definitions)
         if not self._options.is_captured:
             problems += self._likely_reads(definitions)
         statements = [it for it in self.statements(definitions) if not seeded_module(it)]  # Devices report the draws.

@@ -22,9 +22,10 @@ from .._pickling._modules import PACKAGE, Needs, is_own, is_own_path
 from ._environment import Environment
 from ._index import Index, temporary_directory
 from ._installed import Installed, locations_of
-from ._messages import Messages, doubt_replaced_code, failed_module, missing_module, version_of
+from ._majors import other_majors
+from ._messages import Messages, doubt_replaced_code, failed_module, missing_module, other_major_text, version_of
 from ._resolver import Offer, Resolution, Resolver, Source
-from ._wheels import Wheel, normalized, read_wheel, without_demands
+from ._wheels import Wheel, normalized, read_wheel, requirement, without_demands
 
 # Devices need this package for time zones, even if this machine gets them from its operating system.
 _TIME_ZONES = "tzdata"
@@ -103,6 +104,7 @@ class Finder:
         self._snapshot: Environment | None = None
         self._messages = Messages()
         self._checked: _Found | None = None
+        self._doubts: dict[object, list[str]] = {}
 
     def find(self, wanted: Sequence[str | Path], needs: Needs | None = None) -> Packages:
         """The packages for requirements or paths of wheels, and for the modules that functions import.
@@ -185,6 +187,36 @@ class Finder:
                 )
             self._messages.announce_uploads(sources)
             self._checked = found
+
+    def doubts(self, wanted: Sequence[str | Path], needs: Needs) -> list[str]:
+        """Returns the doubt about the packages of this code that have another major version on devices, if any.
+
+        A requirement that excludes the installed version, or a wheel, shows that the user wants the other one.
+        """
+        with self._lock:
+            asked, found = _asked(wanted), self._with_earlier(wanted, needs)
+            key = id(found), frozenset((*needs.modules, *needs.optional))
+            if key not in self._doubts:
+                self._doubts[key] = [] if found is _NOTHING else self._major_doubts(asked, found, key[1])
+            return self._doubts[key]
+
+    def _major_doubts(self, asked: Sequence[str], found: _Found, modules: Collection[str]) -> list[str]:
+        sources = {**self._offer.versions, **found.resolution.sources}
+        sources = {name: it for name, it in sources.items() if not (isinstance(it, Wheel) and it.is_given)}
+        used = {it.name for module in modules for it in self._environment.providers(module)}
+        for text in (name for it in asked if not it.endswith(".whl") for name in self._meant_by(it)):
+            if wanted := requirement(text):
+                used.add(wanted.name)
+                here = self._environment.version_of(wanted.name)
+                if here and wanted.specifier and not wanted.specifier.contains(here, prereleases=True):
+                    sources.pop(wanted.name, None)
+        names = {found.used.get(name, name): name for name in sources}
+        other = other_majors(used, {local: version_of(sources[name]) for local, name in names.items()})
+        return [other_major_text({names[it]: (it, here) for it, here in other.items()}, sources)] if other else []
+
+    def unavailable(self) -> list[str]:
+        """The packages for which the index is being searched, or was searched in vain. It does not wait for that."""
+        return sorted(self._index.unavailable.copy())
 
     def versions(self, wanted: Sequence[str | Path], name: str) -> tuple[str, str] | None:
         """The versions of a package here and on devices, if both have it. Asks no package index."""

@@ -53,11 +53,14 @@ class Index:
         #: Why pip failed, by requirement. Empty if the index has no such wheel.
         self.failures: dict[str, str] = {}
         self._failed_at = 0.0
+        #: The packages that were asked for, and have no wheel so far.
+        self.unavailable: set[str] = set()
 
     def download(self, wanted: Mapping[str, Sequence[str]]) -> None:
         """For each package, downloads the first of its requirements that has a wheel."""
         if time.monotonic() > self._failed_at + _FAILURE_SECONDS:
             self.failures.clear()
+        self.unavailable.update(wanted)
         while untried := {name: it for name, texts in wanted.items() if (it := self._untried(texts))}:
             directory = temporary_directory(self)
             log = directory / "pip.log"
@@ -65,6 +68,7 @@ class Index:
             done = subprocess.run(command, capture_output=True, errors="replace", check=False)
             if done.returncode == 0:
                 self.wheels += map(read_wheel, sorted(directory.glob("*.whl")))
+                self.unavailable.difference_update(it.name for it in self.wheels)
                 return
             self._failed_at = time.monotonic()
             errors = done.stderr.strip()

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 import re
 import sys
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
 from ..._errors import DeviceDiffers, doubt
 from ..._support._values import warn
 from ._environment import Environment, records_module
 from ._installed import Installed
-from ._pins import SCIENTIFIC, with_dependencies
+from ._pins import with_dependencies
 from ._remedy import versions_remedy
 from ._resolver import Offer, Resolution, Source
 from ._wheels import _MARKERS, Wheel, normalized
@@ -64,7 +64,7 @@ class Messages:
         *,
         is_thorough: bool,
     ) -> None:
-        """`used` has the local names of the packages that functions import. All versions share one warning."""
+        """`used` has the local names of the packages that functions import. Their versions share one warning."""
         differences = []
         for name, source in sources.items():
             if isinstance(source, Installed):
@@ -79,8 +79,7 @@ class Messages:
                     self._other_builds.add((name, there))
                     warn(DeviceDiffers(text))
         if not _reported.issuperset(differences):
-            differences += _foreseeable_differences(sources, environment, offer)
-            _warn_of_versions(differences, environment, offer)
+            _warn_of_versions([it for it in differences if it not in _reported], environment, offer)
 
     def announce_uploads(self, sources: Mapping[str, Source]) -> None:
         """Warns before private packages are uploaded. If a filter makes the warning an error, every attempt fails."""
@@ -104,16 +103,15 @@ def doubt_replaced_code(
             doubt(text)
 
 
-def _foreseeable_differences(
-    sources: Mapping[str, Source], environment: Environment, offer: Offer
-) -> Iterator[_Difference]:
-    """Yields the differences that later functions are likely to meet, each of which would need a further warning."""
-    for name, there in sorted(offer.versions.items()):
-        here = environment.packages.get(name)
-        if name in sources or here is None or here.version == there or not here.is_compiled:
-            continue
-        if name in SCIENTIFIC or not here.modules.isdisjoint(sys.modules):
-            yield _Difference(name, name, here.version, there)
+def other_major_text(packages: Mapping[str, tuple[str, str]], sources: Mapping[str, Source]) -> str:
+    """Returns the doubt about packages, each given with its local name and version by its name for devices."""
+    differences = [
+        _Difference(name, *here, version_of(sources[name]), isinstance(sources[name], str))
+        for name, here in packages.items()
+    ]
+    return (
+        f"{'; '.join(map(str, differences))}, and another major version may give other results. {_remedy(differences)}"
+    )
 
 
 def _warn_of_versions(differences: Sequence[_Difference], environment: Environment, offer: Offer) -> None:
@@ -122,13 +120,17 @@ def _warn_of_versions(differences: Sequence[_Difference], environment: Environme
     # The remedy covers these packages' dependencies too.
     for name in with_dependencies(of_server) & offer.versions.keys() & environment.packages.keys():
         _reported.add(_Difference(name, name, environment.packages[name].version, offer.versions[name]))
-    sentences = [f"Calls may fail or give other results, because {'; '.join(map(str, differences))}"]
-    of_wheels = [f"{it.name}=={it.there}" for it in differences if not it.is_from_server]
-    if of_wheels:
+    cause = "; ".join(map(str, differences))
+    warn(DeviceDiffers(f"Calls may fail or give other results, because {cause}. {_remedy(differences)}"))
+
+
+def _remedy(differences: Sequence[_Difference]) -> str:
+    sentences = []
+    if of_wheels := [f"{it.name}=={it.there}" for it in differences if not it.is_from_server]:
         sentences.append(f"To use the versions of their wheels: pip install {' '.join(of_wheels)}")
-    if of_server:
+    if of_server := [it.name for it in differences if it.is_from_server]:
         sentences.append(versions_remedy(of_server))
-    warn(DeviceDiffers(". ".join(sentences)))
+    return ". ".join(sentences)
 
 
 def _other_build(name: str, source: Wheel | str, here: Installed | None, *, is_thorough: bool) -> str | None:

@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence, Set
 from itertools import chain
 from typing import Any, NamedTuple, Protocol
 
-from ..._errors import CannotTravel, ClusterError, DeviceDiffers, has_consent, mention_hybrid
+from ..._errors import CannotTravel, ClusterError, DeviceDiffers, mention_hybrid
 from ..._support._display import listed_paths, show
 from ..._support._forking import no_fork
 from ..._support._notices import Notices, Origin
@@ -17,7 +17,7 @@ from .._files._sharing import ItemFiles
 from ._logs import Logs
 from ._outcomes import Message, SentCode, decoded, issue_warnings, started_among
 from ._unpickling import ResultIsPickle, holds_pickle
-from ._verdict import RAISED, Caller, Doubt, doubts_about, fail_doubted, notices_in
+from ._verdict import RAISED, Acceptable, Caller, Doubt, doubts_about, fail_doubted, notices_in
 
 #: The optional parts that a finished result may have. A result with any other part may be a device's request to run the
 #: task again, so it is not reused in a later run.
@@ -104,7 +104,7 @@ class ExactReader:
             raise ClusterError(f"a shared file has changed ({listed_paths(changed)})")
         for doubt in self.doubts(message._replace(outcomes=[(None, None)] * self._calls), can_run_locally=is_strict):
             is_wanted = is_batch or doubt.position in wanted or doubt.position < 0
-            if is_strict or (is_wanted and not has_consent(doubt.text)):
+            if (is_strict or is_wanted) and not doubt.is_accepted:
                 raise ClusterError(doubt.text)
         lists = [value for value, _ in started_among(outcomes)] if is_batch else []
         is_malformed = is_batch and (any(type(it) is not list for it in lists) or sum(map(len, lists)) != calls)
@@ -190,8 +190,9 @@ class TentativeResult:
 
     def judge(self, *, is_sample: bool) -> None:
         """Looks for a reason to reject the result. `is_sample` means that it only serves a comparison."""
-        doubt = next(self._reader.doubts(self._message, can_run_locally=True, is_sample=is_sample), None)
-        self.device_failure = doubt.text if doubt else None
+        doubts = self._reader.doubts(self._message, can_run_locally=True, is_sample=is_sample)
+        doubt = next((it for it in doubts if not it.is_accepted), None)
+        self.device_failure = doubt and (Acceptable(doubt.text) if doubt.can_be_accepted else doubt.text)
         #: Whether that failure is an exception, which the call may raise anywhere.
         self.has_raised = doubt is not None and doubt.kind == RAISED
 

@@ -6,6 +6,7 @@ processes computes a doubted call there. In any other pool, the call raises.
 
 from __future__ import annotations
 
+import re
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import NamedTuple
@@ -13,7 +14,7 @@ from typing import NamedTuple
 from ..._codec._exceptions import printable
 from ..._common._notices import MAX_CHARACTERS, MAX_NOTICES
 from ..._common._protocol import DEVICE_TEMPORARY, MAX_OUTPUT_BYTES, SETUP
-from ..._errors import CannotTravel, DeviceDiffers, advice, has_consent
+from ..._errors import ADVICE_FILTERS, CannotTravel, DeviceDiffers, advice, has_consent, words_of
 from ..._support._notices import Explain
 from ..._support._task import Outcome, Postponed
 from .._files._sharing import ItemFiles
@@ -38,6 +39,31 @@ class Doubt(NamedTuple):
     kind: str
     #: The cause and the remedy.
     text: str
+
+    @property
+    def can_be_accepted(self) -> bool:
+        """False if the call has not run to its end, so that there is no result to accept."""
+        return self.kind not in ("withheld", RAISED)
+
+    @property
+    def is_accepted(self) -> bool:
+        return self.can_be_accepted and has_consent(self.text)
+
+
+class Acceptable(str):
+    """The text of a doubt that the user may overrule."""
+
+    __slots__ = ()
+
+    def how_to_accept(self) -> str:
+        """Returns a sentence with the flag or the filter for this doubt. A device may have chosen parts of its text."""
+        cause = re.split(r"[.,:;]\s", advice(self), maxsplit=1)[0]
+        if ADVICE_FILTERS:
+            means = f'pass --accept "{words_of(cause)}"'
+        else:
+            pattern = re.sub(r"[^\w ]", ".", cause)
+            means = f'call warnings.filterwarnings("ignore", "{pattern}")'
+        return f"If that cannot affect your results, {means}"
 
 
 class Caller(NamedTuple):

@@ -9,9 +9,10 @@ from concurrent.futures import Future
 from functools import partial
 from typing import Any
 
-from ..._errors import CannotTravel, Unreachable
+from ..._errors import CannotTravel, DeviceDiffers, Unreachable
 from ..._packing._calls._request import Request
 from ..._packing._results._unread import summary_of
+from ..._packing._results._verdict import Acceptable
 from ..._support._display import counted
 from ..._support._task import Outcome
 from .._tasks._attempt import Attempt, first_error
@@ -480,6 +481,8 @@ def _reason_of(cause: BaseException | str | None) -> str | None:
     """Describes why a device could not run a task. Returns None for a server outage, which is not the task's fault."""
     if isinstance(cause, Unreachable):
         return None
+    if type(cause) is DeviceDiffers:
+        return Acceptable(cause.args[0])
     if isinstance(cause, CannotTravel):
         return summary_of(cause).removeprefix(f"{type(cause).__name__}: ")
     if isinstance(cause, BaseException):

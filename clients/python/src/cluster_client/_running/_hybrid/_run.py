@@ -20,6 +20,7 @@ from ..._errors import ClusterError, advice
 from ..._packing._calls._batch_options import BatchOptions
 from ..._packing._calls._request import Request
 from ..._packing._pickling._program import name_of
+from ..._packing._results._verdict import Acceptable
 from ..._support._display import counted, write_line
 from ..._transport._groups import is_private
 from .._dispatch._connection import Connection
@@ -182,7 +183,8 @@ class HybridRun:
 
     def note(self, function: Function, kind: str, text: str, advise: Advise | None = None) -> None:
         note = f"calls of {function.name} run on this machine. Reason: {text}"
-        self._show_note_once((function.name, kind), note, advise)
+        last_lines = [text.how_to_accept()] if isinstance(text, Acceptable) else []
+        self._show_note_once((function.name, kind), note, advise, last_lines)
 
     def count_saved(self, seconds: float) -> None:
         self._saved_seconds += seconds
@@ -344,8 +346,10 @@ class HybridRun:
     def _reason_for_no_help(self) -> str:
         if self._has_sent:
             return "they were still loading, or too slow"
+        if lacking := self.connection.finder.unavailable():
+            return f"the server lacks {', '.join(lacking)}, and no build for browsers was found"
         if any(it.has_had_enough_work for it in [*self._functions.values()]):
-            return "your processes took each call before a device could have finished it"
+            return "none was tried, because your processes took each call before a device could have finished it"
         return "too little work to send"
 
     def _close_connection(self) -> None:
@@ -364,7 +368,9 @@ class HybridRun:
                 )
         self.connection.api.http.close()
 
-    def _show_note_once(self, key: object, text: str, advise: Advise | None = None) -> None:
+    def _show_note_once(
+        self, key: object, text: str, advise: Advise | None = None, last_lines: Sequence[str] = ()
+    ) -> None:
         with self._lock:
             if key in self._shown_note_keys or len(self._shown_note_keys) >= _MAX_NOTES:
                 return
@@ -376,4 +382,4 @@ class HybridRun:
         if lines:  # They replace the reason's own advice, which knows only the first thing that a device has lacked.
             text = _PARTIAL_ADVICE.sub(".", text)
         note = " ".join(advice(printable(text[:_MAX_NOTE_CHARACTERS])).splitlines())
-        write_line("\n  ".join([f"note: {note}", *lines]))
+        write_line("\n  ".join([f"note: {note}", *lines, *last_lines]))

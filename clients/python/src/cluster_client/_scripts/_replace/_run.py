@@ -44,6 +44,7 @@ _OPTIONS: dict[str, tuple[str, dict[str, Any]]] = {
     "compare": ("first compares devices with this machine (default: yes)", _YES_OR_NO),
     "local_workers": ("the size of a pool that the script gives none (default: all cores)", _NUMBER),
     "device_versions": ("uses the devices' versions of the scientific packages and --packages in this run", _SWITCH),
+    "accept": ("accepts the results despite each doubt whose text has these words", {**_MANY, "metavar": "WORDS"}),
     "resume": ("reuses the results of earlier runs with the same files, variables and packages", _SWITCH),
     "ignore_changes": ("resumes after an edit: reuses each call with the same code, globals and arguments", _SWITCH),
     "keep": ("keeps results on this machine for --resume (default: yes)", _YES_OR_NO),
@@ -270,6 +271,9 @@ def _options(given: argparse.Namespace) -> dict[str, Any]:
     }
     options = {name: it for name, it in vars(given).items() if name in _OPTIONS and it is not None}
     options.pop("device_versions", None)
+    _errors.ACCEPTED_DOUBTS[:] = map(_errors.words_of, options.pop("accept", ()))
+    if not all(_errors.ACCEPTED_DOUBTS):
+        raise ValueError("--accept takes some words of a doubt, such as --accept 'read the name of the machine'")
     if options.get("ignore_changes"):
         options["resume"] = True
     if options.pop("keep", True):
