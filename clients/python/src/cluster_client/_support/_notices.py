@@ -38,9 +38,12 @@ _FACTS = {
 def _explain_version(text: str) -> str | None:
     """Explains an error about syntax, or about a name that this Python's standard library has."""
     version, _, feature = text.partition(" ")
-    if feature != "syntax" and not _is_in_standard_library(feature):
-        return None
-    return f"uses {feature} of Python 3.{sys.version_info[1]}, which devices lack: they run {version[:8]} in a browser"
+    if feature == "syntax":
+        return f"uses syntax of Python 3.{sys.version_info[1]}, which devices lack: they run {version[:8]} in a browser"
+    if _is_in_standard_library(feature):
+        cause = f"in a browser, their Python {version[:8]} has only a part of the standard library"
+        return f"uses {feature}, which devices lack: {cause}"
+    return None
 
 
 def _is_in_standard_library(name: str) -> bool:
