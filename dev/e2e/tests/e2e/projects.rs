@@ -26,6 +26,13 @@ mod models {
     }
 }
 
+mod recipes {
+    #[tokio::test(flavor = "multi_thread")]
+    async fn work_as_the_manual_shows_them() -> anyhow::Result<()> {
+        super::pass("recipes.test.mjs").await
+    }
+}
+
 async fn pass(tests: &str) -> Result<()> {
     let net = Cluster::start().await?;
     net.join_two().await?;

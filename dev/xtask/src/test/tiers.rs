@@ -170,6 +170,7 @@ const LONG_SIDE_PATHS: &[&str] = &[
     "e2e::politeness",
     "e2e::programs::firefox",
     "e2e::projects::models",
+    "e2e::projects::recipes",
     "e2e::python_packages::builders",
     "e2e::python_packages::firefox",
     "e2e::restart::firefox",
