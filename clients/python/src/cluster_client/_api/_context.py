@@ -39,10 +39,6 @@ class JobContext:
     #: The latest result of `submitting`, with the restrictions under which it was made.
     _submissions: tuple[object, BatchOptions] | None = None
 
-    @property
-    def has_submitted(self) -> bool:
-        return self._submissions is not None
-
     def new_session(self) -> str:
         """Names a session with interpreters of its own, which the server counts as part of the same script."""
         return f"{stem_of(self.options.fields['session'])}-{uuid.uuid4().hex[:12]}"

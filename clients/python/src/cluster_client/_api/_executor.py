@@ -278,7 +278,7 @@ class ClusterExecutor(BaseExecutor):
             _unread.report(self._session_prefix)
 
     def _failures(self, function: object) -> _unread.Failures:
-        return _unread.Failures(self._session_prefix, name_of(function))
+        return _unread.Failures(self._session_prefix, name_of(function), has_fallback=CAN_RUN_LOCALLY.get())
 
     def compare(self, fn: Callable[..., Any], /, *args: Any, **kwargs: Any) -> Comparison:
         """Runs a call on a device and on this machine, and reports the first difference between the results."""

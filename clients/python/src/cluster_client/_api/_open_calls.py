@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import threading
+import weakref
 from collections import Counter
 from collections.abc import Iterable, Sequence
 from concurrent.futures import Future
@@ -48,6 +49,21 @@ def abandon(futures: Iterable[Future[Any]]) -> None:
             future.cancel()
 
 
+_executors: weakref.WeakValueDictionary[int, OpenCalls] = weakref.WeakValueDictionary()
+_has_had_calls = threading.Event()
+
+
+def has_open_calls() -> bool:
+    """Whether any executor of this process has a call that has not ended."""
+    executors = (reference() for reference in _executors.valuerefs())  # Other threads may be adding some.
+    return any(it and it._tasks for it in executors)
+
+
+def has_had_calls() -> bool:
+    """Whether any executor of this process has ever been given a call."""
+    return _has_had_calls.is_set()
+
+
 class OpenCalls:
     """Passes an executor's tasks to the pipeline, and withdraws each one whose future is cancelled. Thread-safe."""
 
@@ -60,12 +76,14 @@ class OpenCalls:
         self._tasks: dict[Future[Any], Task] = {}
         self._awaited: set[Future[Any]] = set()
         _exit.wait_at_exit(self)
+        _executors[id(self)] = self
         # A hybrid run itself fails the tasks of a script that was cancelled.
         self._is_script_client = not script.is_optional
         if self._is_script_client:
             script.open(self)
 
     def submit(self, tasks: Sequence[Task]) -> None:
+        _has_had_calls.set()
         try:
             for task in tasks:
                 self._add(task)

@@ -17,6 +17,7 @@ from multiprocessing import pool as standard
 from typing import Any, TypeVar
 
 from .._errors import CannotTravel, ClusterError, RemoteTraceback, note_position
+from .._packing._results._refusals import CALLBACK_THREAD
 from .._support._task import Outcome
 from .._support._waiting import wait_for
 from ._executor import ClusterExecutor
@@ -69,7 +70,7 @@ class Pool(standard.Pool):
         # Callbacks for the handler thread; None ends it. A `SimpleQueue` may be used during garbage collection.
         self._events: queue.SimpleQueue[Callable[[], None] | None] = queue.SimpleQueue()
         self._handler = threading.Thread(
-            target=_handle, args=(self._events, self._executor), name="cluster-pool", daemon=True
+            target=_handle, args=(self._events, self._executor), name=CALLBACK_THREAD, daemon=True
         )
         self._handler.start()
         weakref.finalize(self, self._events.put, None).atexit = False
@@ -379,10 +380,10 @@ class _Result(standard.AsyncResult[Any]):
         self.mapped = None
         try:
             if callback := self._callbacks[error is not None]:
+                self._failures.dismiss()
                 callback(value if error is None else error)
-            else:
-                self._failures.add(error)
         finally:
+            self._failures.add(error)
             pool, self._owner = self._owner, None
             assert pool
             pool._count(-1)

@@ -15,6 +15,7 @@ from typing import Any, TypeVar
 from ..._codec._exceptions import printable
 from ..._errors import POSITION_NOTE, ClusterError, DeviceDiffers
 from ..._support._notices import Origin
+from . import _refusals
 
 _T = TypeVar("_T")
 _MAX_CHARACTERS = 2000
@@ -27,14 +28,17 @@ _unread: dict[Failures, None] = {}
 class Failures:
     """The failures behind one future, iterator or `AsyncResult`."""
 
-    def __init__(self, owner: object, name: str) -> None:
-        """`owner` identifies the executor in `report`."""
+    def __init__(self, owner: object, name: str, *, has_fallback: bool) -> None:
+        """`owner` identifies the executor in `report`. With `has_fallback`, refused calls run on this machine."""
         self.owner, self.origin = owner, Origin.here(name)
         self.count, self.text = 0, ""
         #: Whether the failure is known to come from the cluster.
         self.differs = False
         self.reader: weakref.ref[Any] | None = None
         self._is_read = False
+        self._refusals = None if has_fallback else _refusals.watched
+        #: Whether a call was refused, and whether the script has read the outcome outside a callback.
+        self._is_refused = self._is_seen = False
 
     def read_through(self, reader: _T) -> _T:
         self.reader = weakref.ref(reader)
@@ -46,6 +50,14 @@ class Failures:
         yield from results
 
     def mark_read(self) -> None:
+        self.dismiss()
+        if self._refusals and self._refusals.count_read():
+            self._is_seen = True
+            if self._is_refused:
+                self._refusals.mark_seen(self.origin)
+
+    def dismiss(self) -> None:
+        """Exempts these failures from the warning."""
         with _lock:
             self._is_read = True
             _unread.pop(self, None)
@@ -59,6 +71,11 @@ class Failures:
         if error is None or isinstance(error, CancelledError):
             return
         differs = bool(_notes(error)) or isinstance(error, ClusterError)
+        if differs and self._refusals and not self._is_refused:
+            self._is_refused = True
+            if self._is_seen:
+                self._refusals.mark_seen(self.origin)
+            self._refusals.add(self.origin, summary_of(error))
         with _lock:
             if not self._is_read:
                 if not self.count or differs > self.differs:
@@ -87,7 +104,7 @@ def summary_of(error: BaseException) -> str:
 def _settle(future: Future[Any]) -> None:
     with _lock:
         failures, is_chunk = _pending.pop(future, (None, False))
-        if failures is None or failures._is_read or future.cancelled():
+        if failures is None or (is_chunk and failures._is_read) or future.cancelled():
             return
         failures.add(error := Future.exception(future))
         for _, it in list(Future.result(future)) if is_chunk and error is None else ():
@@ -101,15 +118,20 @@ def ignore(futures: Iterable[Future[Any]]) -> None:
             _pending.pop(future, None)
 
 
+def settle() -> None:
+    """Records the failures of the futures that are done, whose callbacks may not have run yet."""
+    for future in filter(Future.done, list(_pending)):
+        _settle(future)
+
+
 def report(owner: object = None) -> None:
     """Warns for an executor that has shut down, or for all. A program may still read its own exceptions after that."""
     groups: dict[Origin, list[Failures]] = {}
-    for future in filter(Future.done, list(_pending)):  # Their callbacks may not have run yet.
-        _settle(future)
+    settle()
     with _lock:
         for it in list(_unread):
             if owner is None or (it.owner is owner and (it.differs or not (it.reader and it.reader()))):
-                it.mark_read()
+                it.dismiss()
                 groups.setdefault(it.origin, []).append(it)
     for origin, group in groups.items():
         count, example = sum(it.count for it in group), max(group, key=lambda it: it.differs)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import argparse
-import atexit
 import builtins
 import functools
 import os
@@ -32,7 +31,9 @@ from ..._support import IMPORTED_AT
 from ..._support._display import write_line
 from . import _block
 from ._advice import Advisor
+from ._idle import IdleNote
 from ._replacement import Replacement
+from ._watchdog import Watchdog
 
 _MANY = {"action": "append"}
 _NUMBER = {"type": int, "metavar": "N"}
@@ -158,7 +159,8 @@ def run(given: argparse.Namespace) -> int:
         replacement.context.cache.command_to_ignore = _command(given, {"resume": True, "ignore_changes": True})
     if replacement.context.hybrid_run:
         replacement.context.hybrid_run.count_start(start_seconds)
-    atexit.register(_note_unused, replacement, name, os.getpid())
+    IdleNote(replacement, name)
+    watchdog = None if replacement.is_hybrid else Watchdog()
     if not given.is_module and (has_cwd or not is_file):
         _forget_shadowed_modules(sys.path[0])
     try:
@@ -173,9 +175,9 @@ def run(given: argparse.Namespace) -> int:
             module = name if given.is_module else "__main__"
             vars(runpy)["_run_module_as_main"](module, given.is_module)
     except (KeyboardInterrupt, SystemExit) as end:
-        if getattr(end, "code", 1) not in (0, None):
+        if getattr(end, "code", 1) not in (0, None) and not (watchdog and watchdog.has_interrupted):
             _note_kept_results(replacement, given)
-        raise
+            raise
     except Exception as error:
         _note_kept_results(replacement, given)
         below = error.__traceback__ and error.__traceback__.tb_next
@@ -185,7 +187,10 @@ def run(given: argparse.Namespace) -> int:
         if sys.version_info < (3, 11):
             sys.stderr.writelines(f"{note}\n" for note in vars(error).get("__notes__", ()))
         return 1
-    return 0
+    status = watchdog.exit_status() if watchdog else 0
+    if status:
+        _note_kept_results(replacement, given)
+    return status
 
 
 def _console_script(name: str) -> str | None:
@@ -239,12 +244,6 @@ def _note_kept_results(replacement: Replacement, given: argparse.Namespace) -> N
         if not given.ignore_changes:
             lines.append("If you repair the script first, and that affects no call, add --ignore-changes")
         write_line("\n".join(lines))
-
-
-def _note_unused(replacement: Replacement, name: str, process: int) -> None:
-    if process == os.getpid() and not (replacement.has_pools or replacement.context.jobs.has_submitted):
-        pools = "multiprocessing.Pool, ProcessPoolExecutor or joblib.Parallel with several processes"
-        sys.stderr.write(f"note: no pool was replaced, because the main process of {name} opened no {pools}\n")
 
 
 def _forget_shadowed_modules(directory: str) -> None:
