@@ -29,12 +29,13 @@ from joblib.parallel import (
     get_active_backend,
 )
 
-from ._api._executor import CAN_RUN_LOCALLY, ClusterExecutor
+from ._api._executor import CAN_RUN_LOCALLY, ClusterExecutor, context_of
 from ._api._joblib_options import hybrid_options, inheritable_options, initializer_options, long_run_options
 from ._api._open_calls import abandon
 from ._errors import CannotTravel, ClusterError, DeviceDiffers, RanLocally
 from ._packing._calls._joblib import check_scikit_learn, joblib_batch
 from ._packing._calls._seeds import seed_of
+from ._packing._calls._start import LOKY, OwnStart, method_of
 from ._packing._packages._missing import missing_module_note
 from ._packing._pickling._program import Packed, name_of
 from ._running._processes._pool import LocalPool
@@ -53,7 +54,15 @@ _is_finding_backend = contextvars.ContextVar("is_finding_backend", default=False
 
 @functools.cache
 def _cached_executor(_key: object, **options: Any) -> ClusterExecutor:
-    return ClusterExecutor(progress=False, **options)
+    return _new_executor(**options)
+
+
+def _new_executor(**options: Any) -> ClusterExecutor:
+    executor = ClusterExecutor(progress=False, **options)
+    pool = context_of(executor).pool
+    if not pool.can_run_locally:  # joblib's own processes would have none of the script's seeds.
+        pool.start = OwnStart(LOKY, pool.warned.statements)
+    return executor
 
 
 def _shared_executor(**options: Any) -> ClusterExecutor:
@@ -140,7 +149,7 @@ class ClusterBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[mi
         options = self._block_options | own_options
         if initialization:
             self._initialization = initialization
-            self._executor = ClusterExecutor(progress=False, **initialization, **self._long_run_options, **options)
+            self._executor = _new_executor(**initialization, **self._long_run_options, **options)
         elif options:
             self._executor = _shared_executor(**self._long_run_options, **options)
 
@@ -276,11 +285,17 @@ class _DefaultBackend(ClusterBackend):
     supports_inner_max_num_threads = True
 
     def __init__(
-        self, executor: ClusterExecutor, new_executor: Callable[..., ClusterExecutor], options: dict[str, Any]
+        self,
+        executor: ClusterExecutor,
+        new_executor: Callable[..., ClusterExecutor],
+        options: dict[str, Any],
+        *,
+        is_loky: bool,
     ) -> None:
-        """`new_executor` makes the executor for a `Parallel` that has an initializer."""
+        """`executor` stands for loky's processes. `new_executor` makes one for any other `Parallel`."""
         super().__init__(executor, **options)
         self._new_executor = new_executor
+        self._is_loky = is_loky
 
     def _choose_executor(self, parallel_options: dict[str, Any]) -> None:
         options = self._options | parallel_options
@@ -288,9 +303,10 @@ class _DefaultBackend(ClusterBackend):
         if misplaced:
             raise ValueError(f"Pass {' and '.join(misplaced)} to replace_pools() instead of joblib")
         initialization = initializer_options(options)
-        if initialization:
-            self._initialization = initialization
-            self._executor = self._new_executor(**initialization)
+        if initialization or not self._is_loky:
+            self._initialization = {"initializer": None, **initialization}
+            method = LOKY if self._is_loky else method_of(options.get("context"))
+            self._executor = self._new_executor(**initialization, start_method=method)
 
     def effective_n_jobs(self, n_jobs: int | None) -> int:
         """One job means no pool. Any other number describes this machine, and stands for the whole cluster."""

@@ -24,6 +24,7 @@ from .._errors import CannotTravel, mention_hybrid
 from .._packing._calls._batch_options import BatchOptions, Files
 from .._packing._calls._environment import Env, variables_of
 from .._packing._calls._exact import ExactRequests, PoolState
+from .._packing._calls._start import OwnStart
 from .._packing._files._paths import Paths
 from .._packing._files._sharing import Sharing
 from .._packing._pickling._program import name_of, packed_initializer
@@ -32,6 +33,7 @@ from .._packing._results._comparison import Comparison, compared
 from .._running._hybrid._local_workers import LocalWorkers
 from .._running._hybrid._options import check_counts, check_options
 from .._running._hybrid._run import HybridRun
+from .._running._processes._configured import usual_method
 from .._running._tasks._futures import CallFuture
 from .._support._display import notebook
 from .._support._options import ExecutorOptions, MapOptions
@@ -118,7 +120,10 @@ class ClusterExecutor(BaseExecutor):
         retry_seconds: float | None = None,
         **submission_fields: Unpack[ExecutorOptions],
     ) -> None:
-        """No interpreter runs more than `max_tasks_per_child` calls or chunks. `mp_context` is only for `hybrid`."""
+        """No interpreter runs more than `max_tasks_per_child` calls or chunks.
+
+        `mp_context` starts the processes of `hybrid`, and decides which of the script's seeds the calls would have.
+        """
         if max_workers is not None and not isinstance(max_workers, int):
             raise TypeError(f"max_workers must be an integer, not {max_workers!r}. Pass a server's address as url=…")
         if max_workers is not None and max_workers <= 0:
@@ -137,6 +142,7 @@ class ClusterExecutor(BaseExecutor):
             check_options({**submission_fields, "files": files, "max_tasks_per_child": max_tasks_per_child})
         variables, initargs = variables_of(env), tuple(initargs)
         pool = PoolState(Sharing(share, outputs, initargs), can_run_locally=hybrid, is_compared=hybrid and compare)
+        pool.start = OwnStart(usual_method(mp_context), pool.warned.statements, has_processes=hybrid)
         prepared = None
         try:
             if initializer is not None:

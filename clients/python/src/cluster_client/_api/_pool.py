@@ -37,7 +37,9 @@ class Pool(standard.Pool):
     `processes` limits the tasks in flight; by default all devices are used. `options` are those of `ClusterExecutor`.
     """
 
-    _executor_class: type[ClusterExecutor] = ClusterExecutor
+    @staticmethod
+    def _new_executor(*args: Any, **options: Any) -> ClusterExecutor:
+        return ClusterExecutor(*args, **options)
 
     def __init__(
         self,
@@ -54,7 +56,7 @@ class Pool(standard.Pool):
             raise ValueError("Number of processes must be at least 1")
         if maxtasksperchild is not None and (not isinstance(maxtasksperchild, int) or maxtasksperchild <= 0):
             raise ValueError("maxtasksperchild must be a positive int or None")
-        self._executor = self._executor_class(
+        self._executor = self._new_executor(
             processes,
             initializer=initializer,
             initargs=initargs,

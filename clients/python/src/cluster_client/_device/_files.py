@@ -159,6 +159,10 @@ class Files(CallHooks):
         """Whether the item must run again, in which case the rest of this attempt's output is suppressed."""
         return bool(self._attached and (self._record.needed or _overlay.isAborted()))
 
+    def has_setup_used_files(self) -> bool:
+        """Whether the code before the item's first call has read, written or looked for a file of the caller."""
+        return self._record.involves_setup or bool(self._record.needed)
+
     def guarded(self, job: Any) -> Any:
         """Wraps the runtime's `job` in a `_GuardedJob` if the item has attachments."""
         return _GuardedJob(job) if job is not None and self._attached else job

@@ -55,7 +55,7 @@ class Output(CallHooks):
     def begin_item(self, item: Item) -> None:
         self._is_returned = item.returns_output
         self._before = sys.stdout, sys.stderr, warnings.showwarning
-        self._output, self.warnings, self._size = [], [], 0
+        self.discard()
         with warnings.catch_warnings():  # Forgets which warnings were shown, so each item reports its own.
             pass
         warnings.showwarning = self._warn  # type: ignore[assignment]
@@ -70,6 +70,10 @@ class Output(CallHooks):
 
     def end_item(self, item: Item) -> None:  # noqa: ARG002
         sys.stdout, sys.stderr, warnings.showwarning = self._before
+
+    def discard(self) -> None:
+        """Forgets the item's output and warnings so far."""
+        self._output, self.warnings, self._size = [], [], 0
 
     def record(self, number: int, content: bytes) -> None:
         """Adds bytes of standard output (1) or error (2)."""

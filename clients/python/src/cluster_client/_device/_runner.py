@@ -34,7 +34,7 @@ from .._common._protocol import SETUP
 from .._common._remote import Scope, is_own_namespace, unpickled
 from .._common._state import Call, Monitor
 from .._common._variables import Variables
-from . import _facts, _pickled, _random
+from . import _facts, _pickled, _random, _steps
 from ._call_hooks import CallHooks, Item
 from ._chunks import ItemCalls
 from ._environment import Environment
@@ -64,6 +64,7 @@ class MissingGlobals(CallHooks):
 
 
 _output = Output()
+_settings = Settings()
 _HOOKS: tuple[CallHooks, ...] = (
     Leftovers(),
     _output,
@@ -71,7 +72,7 @@ _HOOKS: tuple[CallHooks, ...] = (
     Environment(),
     Sandbox(),
     MissingGlobals(),
-    Settings(),
+    _settings,
     _facts.facts,
     Imports(),
     files,
@@ -89,6 +90,8 @@ _NO_JOB = contextlib.nullcontext()
 _scopes: dict[str, tuple[Scope, int]] = {}
 #: The initializers that have run, by their key and the generation of their pool.
 _initialized: dict[tuple[str, int], tuple[Scope, list[Notice]]] = {}
+#: The notices of the steps, once this interpreter has run them.
+_notices_of_steps: list[Notice] | None = None
 _runs_on_callers_machine = False
 
 
@@ -255,6 +258,22 @@ def _may_succeed_elsewhere(error: BaseException) -> bool:
     return isinstance(error, MemoryError)
 
 
+def _repeat_steps(item: Item, notices: list[Notice]) -> None:
+    """Configures the libraries once. Every item repeats the notices, because any may be the first on its device."""
+    global _notices_of_steps
+    steps = item.args.get("steps")
+    if steps and _notices_of_steps is None:
+        found: list[Notice] = []
+        with _Call(found), guard:
+            _steps.repeat(steps)
+            _settings.write_again()
+        _output.discard()  # The program has printed that itself.
+        if files.has_setup_used_files():
+            found.append(("statement", f"`{steps[0][0]}` and the statements after it, which use files"))
+        _notices_of_steps = found
+    notices += _notices_of_steps or ()
+
+
 def _end_calls(item: Item, chunk: ItemCalls, draws: Draws, *, has_new_notices: bool) -> None:
     if chunk.is_job_slow:
         item.sections["slow"] = True
@@ -287,6 +306,7 @@ def _run_calls(
     notices, failures = hooked.notices, hooked.failures
     values: list[Any] = [None] * len(calls)
     initialized, stage, draws = None, "initializer", Draws(item)
+    _repeat_steps(item, notices[SETUP])
     try:
         if initializer := item.args.get("initializer"):
             initialized = _initialize(initializer, notices[SETUP])
@@ -393,6 +413,8 @@ def _run_json(item: Item, entry: Sequence[Any], calls: Sequence[Any], job: Any) 
     values: list[Any] = [None] * len(calls)
     with _Hooked(item, len(calls)) as hooked:
         chunk, draws = ItemCalls(calls, item.args), Draws(item)
+        _repeat_steps(item, hooked.notices[SETUP])
+        of_steps = len(hooked.notices[SETUP])
         with _Call(hooked.notices[SETUP]), guard:
             scope = item.scope = _scope(entry, None)
         draws.begin(scope)
@@ -407,7 +429,7 @@ def _run_json(item: Item, entry: Sequence[Any], calls: Sequence[Any], job: Any) 
                 if _may_succeed_elsewhere(error):
                     raise
                 hooked.failures[position] = _described(error)
-        _end_calls(item, chunk, draws, has_new_notices=any(hooked.notices))
+        _end_calls(item, chunk, draws, has_new_notices=sum(map(len, hooked.notices)) > of_steps)
     changed: set[str] = set()
     with contextlib.suppress(RecursionError):
         _find_changes(values, changed)

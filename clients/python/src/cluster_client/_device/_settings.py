@@ -138,6 +138,13 @@ class Settings(CallHooks):
                 self._awaited.add(name)
                 when_imported(name, functools.partial(self._write, name))
 
+    def write_again(self) -> None:
+        """Applies the caller's settings over those that a repeated statement has made, as the caller's are later."""
+        for name, values in self._read().items():
+            if name in self._wanted and name not in ("os", "builtins", "time"):
+                self._written[name] = values
+                self._write(name, sys.modules[name])
+
     def begin_initializer(self) -> None:
         self._uninitialized = self._read()
 

@@ -97,6 +97,7 @@ KINDS: Mapping[str, Explain] = {
         "Raise the logging level, or lower chunksize"
     ),
     "sandbox": _explain_sandbox,
+    "statement": lambda text: f"ran after a device had tried to repeat {text}. Make that setting in an initializer",
     "setting": lambda text: f"ran without your {text}. Install the devices' version here, or use initializer=",
 }
 

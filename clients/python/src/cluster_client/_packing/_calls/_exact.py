@@ -21,8 +21,7 @@ from .._files._sharing import ItemFiles, Sharing, Submission
 from .._packages._missing import Requests, import_kinds
 from .._pickling._modules import PACKAGE
 from .._pickling._program import Packed, packed_all
-from .._pickling._scanner import Statement
-from .._pickling._statements import Statements, message_of, seeded_module
+from .._pickling._statements import Statements, message_of
 from .._results._globals import lookups_of
 from .._results._outcomes import SentCode
 from .._results._reading import ExactReader, Listener, Reporting, TentativeReader
@@ -33,6 +32,7 @@ from ._lost_state import LostState
 from ._packing import ExactPacker, Packer
 from ._request import Request, ResultReader
 from ._snapshot import ProcessSettings
+from ._start import FORK, Inherited, OwnStart, Start
 
 _MAX_FROZEN = 16
 _MAX_SCANNED = 1000
@@ -68,6 +68,8 @@ class PoolState:
 
     sharing: Sharing
     warned: Warned = field(default_factory=Warned)
+    #: The way in which the pool's processes start, or would start without devices.
+    start: Start = field(default_factory=lambda: OwnStart(FORK, Statements()))
     #: Tells apart the pools that use the same interpreters on devices one after another. A device keeps separate module
     #: globals for each value, so a new pool does not see those of an earlier one.
     generation: int = 0
@@ -123,7 +125,7 @@ class ExactRequests:
         self._latest: tuple[Packed, SentCode, Reporting] | None = None
         #: The number of globals in each of that code's modules, whose names the reporting has copied.
         self._namespace_sizes: list[int] = []
-        self._statements: dict[str, list[Statement]] = {}
+        self._inherited: dict[str, Inherited] = {}
         self._latest_reads: tuple[Packed, list[str]] | None = None
 
     @property
@@ -137,7 +139,8 @@ class ExactRequests:
 
     def is_current(self) -> bool:
         """Whether the working directory and the process's settings are unchanged since this object was created."""
-        return self.directory == working_directory() and self.state.is_current()
+        is_configured_alike = all(it.is_current() for it in list(self._inherited.values()))
+        return self.directory == working_directory() and self.state.is_current() and is_configured_alike
 
     def packer(self, function: Callable[..., Any]) -> Packer:
         self._is_local = self._refuses_pickles and pickles_results([function])
@@ -189,22 +192,19 @@ class ExactRequests:
 
     def request(self, name: str, definitions: Packed, parts: Sequence[Part]) -> Request:
         self._payload_bytes = len(definitions.payload)
-        seeded = self._seeds(definitions).keys()  # The program is still at the line that has submitted the calls.
-        calls = len(parts) - 1
-        return Request(self.batch_options, name, definitions, parts, calls, self, self.state, seeded=seeded)
+        inherited = self.inherited(definitions)  # The program is still at the line that has submitted the calls.
+        request = Request(self.batch_options, name, definitions, parts, len(parts) - 1, self, self.state)
+        return request._replace(seeded=inherited.seeds.keys(), steps=inherited.steps)
 
-    def statements(self, definitions: Packed) -> list[Statement]:
-        """Returns the statements that have configured a library of the code, and that devices do not run."""
-        found = self._statements.get(definitions.key)
+    def inherited(self, definitions: Packed) -> Inherited:
+        """Returns the program's seeds and settings that the code would find in a process of the pool."""
+        found = self._inherited.get(definitions.key)
         if found is None:
-            found = self.pool.warned.statements.unsent(definitions, self._options.initializer)
-            if len(self._statements) >= _MAX_SCANNED:
-                self._statements = {}
-            self._statements[definitions.key] = found
+            found = self.pool.start.inherited(definitions, self._options.initializer)
+            if len(self._inherited) >= _MAX_SCANNED:
+                self._inherited = {}
+            self._inherited[definitions.key] = found
         return found
-
-    def _seeds(self, definitions: Packed) -> dict[str, Statement]:
-        return {module: it for it in self.statements(definitions) if (module := seeded_module(it))}
 
     def prepare(self, request: Request, listener: Listener | None) -> tuple[Request, ResultReader]:
         if not self._is_local:
@@ -275,7 +275,7 @@ class ExactRequests:
         }
         withheld = {**initializer.withheld, **definitions.withheld} if initializer else definitions.withheld
         pool = self.pool
-        lost = LostState(definitions, initializer, self._seeds(definitions))
+        lost = LostState(definitions, initializer, self.inherited(definitions).seeds)
         lists = lost.explainers(has_one_process=pool.has_one_process)
         reads = environment.explain_library_reads
         caller = Caller(name, kinds, withheld, lists, reads, pool.is_compared, pool.has_one_process)
@@ -293,7 +293,7 @@ class ExactRequests:
         problems += self._other_versions(definitions)
         if not self._options.is_captured:
             problems += self._likely_reads(definitions)
-        statements = [it for it in self.statements(definitions) if not seeded_module(it)]  # Devices report the draws.
+        statements = self.inherited(definitions).unsent
         return [*problems, message_of(statements)] if statements else problems
 
     def _likely_reads(self, definitions: Packed) -> list[str]:

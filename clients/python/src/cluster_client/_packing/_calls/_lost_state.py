@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from functools import cache
+from functools import cache, partial
 from pathlib import PurePath
 from typing import NamedTuple
 
@@ -13,6 +13,7 @@ from .._pickling._program import Packed
 from .._pickling._scanner import Statement
 
 _SEED_EACH_CALL = "Seed a generator in each call, from the call's arguments"
+_OWN_GENERATOR = {"random": "random.Random(index)", "numpy.random": "np.random.default_rng([42, index])"}
 
 
 class LostState(NamedTuple):
@@ -28,21 +29,29 @@ class LostState(NamedTuple):
 
         With several processes, a program cannot know which changes a call sees, so it can use them only as a cache.
         """
-        explainers: dict[str, Explain] = {"generators": cache(self._generator), "draws": cache(self._draw)}
+        explainers: dict[str, Explain] = {
+            "generators": cache(self._generator),
+            "draws": cache(partial(self._draw, has_one_process=has_one_process)),
+        }
         if has_one_process:
             explainers["changed"] = cache(self._changed)
         return explainers
 
-    def _draw(self, module: str) -> str | None:
+    def _draw(self, module: str, *, has_one_process: bool) -> str | None:
         if seed := self.seeds.get(module):
-            place = f"{PurePath(seed.file).name}, line {seed.line}: {seed.text}"
-            return f"drew from the default generator of {module}, whose seed devices lack ({place}). {_SEED_EACH_CALL}"
-        if _state_uses.seeds_with_constant(self.initializer):
-            return (
-                f"drew from the default generator of {module}, whose constant seed from the initializer devices lose. "
-                f"{_SEED_EACH_CALL}"
-            )
-        return None
+            origin = f"{PurePath(seed.file).name}, line {seed.line}: {seed.text}"
+        elif _state_uses.seeds_with_constant(self.initializer):
+            origin = "a constant seed in the initializer"
+        else:
+            return None
+        drew = f"drew from the default generator of {module}"
+        if has_one_process:
+            return f"{drew}, whose seeded sequence ({origin}) only one process can continue. {_SEED_EACH_CALL}"
+        return (
+            f"{drew}, which has the same seed in every process of the pool ({origin}). That is a fault of the script: "
+            f"even under plain Python, its processes repeat each other's numbers. {_SEED_EACH_CALL}, as in "
+            f"`{_OWN_GENERATOR[module]}`"
+        )
 
     def _generator(self, name: str) -> str | None:
         variable = name.strip("`")

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Sequence
 from typing import Any, NamedTuple, Protocol
 
+from ..._common._steps import Step
 from ..._errors import ClusterError
 from ..._support._task import Blob, Outcome, Part
 from ..._transport._results import Line
@@ -44,6 +45,8 @@ class Request(NamedTuple):
     stream: RandomStream | None = None
     #: The modules whose default random generator the program has seeded, outside the calls and their initializer.
     seeded: Collection[str] = ()
+    #: The program's statements that devices repeat before anything else. Tasks share a job only if theirs are equal.
+    steps: tuple[Step, ...] = ()
 
     @property
     def item_parts(self) -> Sequence[Part]:

@@ -4,14 +4,17 @@ from __future__ import annotations
 
 import ast
 import contextlib
+import math
 import re
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, replace
 from types import FrameType, FunctionType
-from typing import Any, NamedTuple
+from typing import Any
 
 from ..._errors import CannotTravel
 from . import _definitions, _effects, _modules, _names, _source
 from ._dotted_names import GETTER, Names, resolved
+from ._forms import Form, form_of
 
 #: Settings that devices get anyway (see `ProcessSettings`), and statements that only concern this machine.
 _IRRELEVANT = re.compile(
@@ -32,7 +35,8 @@ _MAX_TEXT = 100
 _Scope = ast.FunctionDef | ast.AsyncFunctionDef | ast.ClassDef | ast.Lambda
 
 
-class Statement(NamedTuple):
+@dataclass(frozen=True)
+class Statement:
     # The dotted name that the statement calls or assigns.
     target: str
     file: str
@@ -42,14 +46,27 @@ class Statement(NamedTuple):
     keys: frozenset[tuple[str, str]]
     #: The line of the definition that it decorates, or 0.
     decorated: int
+    form: Form = field(compare=False)
+    #: Whether it has run exactly once, and not only may have run.
+    is_certain: bool = field(default=True, compare=False)
+    #: Whether the code that has run it is known.
+    is_located: bool = field(default=True, compare=False)
+
+
+def uncertain(statements: Iterable[Statement]) -> list[Statement]:
+    return [replace(it, is_certain=False) for it in statements]
 
 
 class Scanner(Names):
     """Scans the code that has run, and the caller's functions that it has called, for configuring statements."""
 
-    def __init__(self, namespace: Mapping[str, Any]) -> None:
+    def __init__(self, namespace: Mapping[str, Any], *, is_imported: bool = False) -> None:
+        """With `is_imported`, the script is scanned as a spawned process runs it: without its `__main__` block."""
         super().__init__(namespace)
-        self._followed: set[object] = set()
+        self._is_imported = is_imported
+        self._variables: Collection[str] = ()
+        #: The statements of each function that was followed.
+        self._followed: dict[object, list[Statement]] = {}
 
     def of_file(self, file: str, lines: Sequence[str], until: int | None = None) -> list[Statement]:
         """Scans a file, up to the running line `until` if that is given."""
@@ -74,13 +91,21 @@ class Scanner(Names):
         """Scans a function's body. `given` maps parameters to the dotted names of their library objects."""
         if not isinstance(node, ast.FunctionDef):
             return []
-        inner = Scanner(namespace)
+        inner = Scanner(namespace, is_imported=self._is_imported)
+        inner._variables = _names.variables_of(node)
         inner._followed = self._followed
         if namespace is self.namespace:
             inner.aliases.update(self.aliases)
-        inner.aliases.update(dict.fromkeys(_names.variables_of(node)))
+        inner.aliases.update(dict.fromkeys(inner._variables))
         inner.aliases.update(given)
-        return list(inner._scan(node.body, file, until))
+        found = list(inner._scan(node.body, file, until))
+        if found and until is None:
+            exits = (it.lineno for it in ast.walk(node) if isinstance(it, ast.Return))
+            first_exit = min(exits, default=math.inf)
+            is_deferred = node.decorator_list or any(isinstance(it, ast.Yield | ast.YieldFrom) for it in ast.walk(node))
+            if is_deferred or first_exit < node.body[-1].lineno:
+                return uncertain(found)
+        return found
 
     def _scan(
         self, body: Iterable[ast.AST], file: str, until: int | None, *, is_in_loop: bool = False
@@ -92,30 +117,36 @@ class Scanner(Names):
             is_running = until is not None and getattr(node, "lineno", 0) <= until <= getattr(node, "end_lineno", 0)
             for target, culprit in self._targets(node, until):
                 if not _IRRELEVANT.match(target):
-                    yield _statement(target, file, node, culprit)
+                    yield self._statement(target, file, node, culprit)
             self.note(node)
             if isinstance(node, ast.Expr | ast.Assign):
                 if is_in_loop or not is_running:  # A running function is scanned with its frame.
                     yield from self._called(node.value)
             elif isinstance(node, ast.If):
-                branches = self._branches(node, until, is_in_loop=is_in_loop)
-                yield from self._scan(branches, file, until, is_in_loop=is_in_loop)
+                branch = self._branch(node, until, is_in_loop=is_in_loop)
+                if branch is None:
+                    yield from uncertain(self._scan(node.body + node.orelse, file, until, is_in_loop=is_in_loop))
+                else:
+                    yield from self._scan(branch, file, until, is_in_loop=is_in_loop)
             elif not isinstance(node, _Scope):
                 inner = (it for it in ast.iter_child_nodes(node) if isinstance(it, ast.stmt | ast.match_case))
                 is_loop = is_running and isinstance(node, ast.For | ast.While)
-                yield from self._scan(inner, file, until, is_in_loop=is_in_loop or is_loop)
+                found = self._scan(inner, file, until, is_in_loop=is_in_loop or is_loop)
+                is_entered = isinstance(node, ast.With | ast.Try) and _contains(node.body, until)
+                yield from found if is_entered else uncertain(found)
 
-    def _branches(self, node: ast.If, until: int | None, *, is_in_loop: bool) -> list[ast.stmt]:
-        """The statements that may have run. Only conditions that cannot have changed since are evaluated."""
-        is_in_else = until and node.orelse and node.orelse[0].lineno <= until <= (node.end_lineno or 0)
-        if is_in_else and not is_in_loop:
-            return node.orelse
+    def _branch(self, node: ast.If, until: int | None, *, is_in_loop: bool) -> list[ast.stmt] | None:
+        """The branch that has run, or None if that is unknown. Only conditions that cannot change are evaluated."""
+        for branch in () if is_in_loop else (node.body, node.orelse):
+            if _contains(branch, until):
+                return branch
         test = ast.unparse(node.test)
         if test in MAIN_GUARDS:
-            return node.body if self.namespace.get("__name__") == "__main__" else node.orelse
+            is_main = self.namespace.get("__name__") == "__main__" and not self._is_imported
+            return node.body if is_main else node.orelse
         if test in ("False", "TYPE_CHECKING", "typing.TYPE_CHECKING"):
             return node.orelse
-        return node.body + node.orelse
+        return None
 
     def _called(self, node: ast.expr) -> list[Statement]:
         if not isinstance(node, ast.Call) or type(function := self.own(node.func)) is not FunctionType:
@@ -126,15 +157,16 @@ class Scanner(Names):
         # The depth bounds a recursion that passes on an attribute of its argument.
         key = function.__code__, *((name, *it.split(".")[:4]) for name, it in given.items())
         if key in self._followed:
-            return []
-        self._followed.add(key)
+            return uncertain(dict.fromkeys(self._followed[key]))
+        self._followed[key] = []
         if not _modules.is_own(_definitions.name_of(function.__globals__)):
             return []
         try:
             definition = _source.of_function(function)
         except CannotTravel:
             return []
-        return self.of_function(definition.node, function.__globals__, definition.file, None, given)
+        self._followed[key] = self.of_function(definition.node, function.__globals__, definition.file, None, given)
+        return self._followed[key]
 
     def _targets(self, node: ast.AST, until: int | None) -> Iterator[tuple[str, ast.stmt | ast.expr]]:
         """The dotted names that a statement changes or configures, with the code to show."""
@@ -177,15 +209,19 @@ class Scanner(Names):
             return None
         return target
 
+    def _statement(self, target: str, file: str, node: ast.AST, culprit: ast.stmt | ast.expr) -> Statement:
+        """Describes the code `culprit`, which is the statement `node` or a part of it."""
+        text, decorated = ast.unparse(culprit).partition("\n")[0], 0
+        if isinstance(node, ast.FunctionDef | ast.ClassDef) and culprit in node.decorator_list:
+            text, decorated = f"@{text}", node.lineno
+        if len(text) > _MAX_TEXT:
+            text = f"{text[:_MAX_TEXT]}…"
+        form = form_of(culprit, self, file, self._variables)
+        return Statement(target, file, culprit.lineno, text, keys_of(culprit, target), decorated, form)
 
-def _statement(target: str, file: str, node: ast.AST, culprit: ast.stmt | ast.expr) -> Statement:
-    """Describes the code `culprit`, which is the statement `node` or a part of it."""
-    text, decorated = ast.unparse(culprit).partition("\n")[0], 0
-    if isinstance(node, ast.FunctionDef | ast.ClassDef) and culprit in node.decorator_list:
-        text, decorated = f"@{text}", node.lineno
-    if len(text) > _MAX_TEXT:
-        text = f"{text[:_MAX_TEXT]}…"
-    return Statement(target, file, culprit.lineno, text, keys_of(culprit, target), decorated)
+
+def _contains(body: Sequence[ast.stmt], line: int | None) -> bool:
+    return bool(body and line and body[0].lineno <= line <= (body[-1].end_lineno or 0))
 
 
 def assigned_targets(names: Names, node: ast.AST) -> Iterator[str]:

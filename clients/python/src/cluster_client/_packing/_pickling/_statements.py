@@ -1,7 +1,6 @@
-"""Finds the caller's statements that configure a library, such as `mpmath.mp.dps = 40`, and do not run on devices.
+"""Finds the caller's statements that configure a library, such as `mpmath.mp.dps = 40`, outside the sent code.
 
-Calls that they affect get no result from a device. Running them there could repeat other effects, and would send
-values that no function names.
+`_calls/_start.py` decides which of them a pool's processes have, and which of those devices can repeat.
 """
 
 from __future__ import annotations
@@ -17,7 +16,8 @@ import re
 import sys
 import threading
 import traceback
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
 from functools import lru_cache
 from pathlib import PurePath
 from types import FrameType, ModuleType
@@ -26,8 +26,9 @@ from typing import Any
 from ..._common._protocol import SEEDING
 from . import _definitions, _exports, _modules, _names, _source
 from ._dotted_names import Names, dotted_name_of, resolved
+from ._own_modules import importable_main, is_own, own_modules
 from ._program import Packed
-from ._scanner import ANY_KEY, Scanner, Statement, assigned_targets, keys_of
+from ._scanner import ANY_KEY, Scanner, Statement, assigned_targets, keys_of, uncertain
 from ._source import Definition
 
 # Standard modules whose settings affect other modules: the listed ones, or all code if none is listed.
@@ -44,6 +45,8 @@ class Statements:
         self._unsent: dict[object, list[Statement]] = {}
         #: The statements of modules that have run to their end, by the module's name.
         self._finished: dict[str, tuple[ModuleType, list[Statement]]] = {}
+        self._sent: dict[object, _Sent] = {}
+        self._imports: dict[bool, tuple[int, dict[str, list[Statement]]]] = {}
         self._affecting: tuple[object, list[Statement]] = None, []
 
     def affecting(self, codes: Sequence[Packed]) -> list[object]:
@@ -61,21 +64,40 @@ class Statements:
     def unsent(self, definitions: Packed, initializer: Packed | None) -> list[Statement]:
         """Returns the statements that have run and affect `definitions`, unless the sent code repeats them."""
         frames = _own_frames()
-        key = (
-            frozenset(definitions.needs.imports | definitions.needs.restored),
-            tuple((it.file, it.line, it.text) for it, _ in definitions.code),
-            initializer and initializer.key,
-            tuple((it.f_code, it.f_lineno) for it in frames),
-        )
+        key = _key_of(definitions, initializer), tuple((it.f_code, it.f_lineno) for it in frames)
         found = self._unsent.get(key)
         if found is None:
-            codes = [it for it in (definitions, initializer) if it]
-            if found := self.executed(codes):
-                sent = _Sent(codes)
-                found = [it for it in found if sent.is_affected(it) and not sent.repeats(it)]
+            executed = self.executed([it for it in (definitions, initializer) if it])
+            found = self.relevant(executed, definitions, initializer)
             if len(self._unsent) >= _MAX_CACHED:
                 self._unsent.clear()
             self._unsent[key] = found
+        return found
+
+    def relevant(self, found: Sequence[Statement], definitions: Packed, initializer: Packed | None) -> list[Statement]:
+        """Picks the statements that affect `definitions`, unless the sent code repeats them."""
+        if not found:
+            return []
+        key = _key_of(definitions, initializer)
+        sent = self._sent.get(key)
+        if sent is None:
+            if len(self._sent) >= _MAX_CACHED:
+                self._sent.clear()
+            sent = self._sent[key] = _Sent([it for it in (definitions, initializer) if it])
+        return [it for it in found if sent.is_affected(it) and not sent.repeats(it)]
+
+    def of_imports(self, *, with_main: bool) -> dict[str, list[Statement]]:
+        """Returns the statements that importing each of the program's modules runs, by the module's name."""
+        count, found = self._imports.get(with_main, (0, {}))
+        if count != len(sys.modules):
+            count, found = len(sys.modules), {}
+            for name, module in own_modules():
+                is_main = module is sys.modules["__main__"]
+                if not is_main or (name == "__main__" and with_main and importable_main()):
+                    file = vars(module)["__file__"]
+                    scanner = Scanner(vars(module), is_imported=True)
+                    found[name] = _merged(scanner.of_file(file, linecache.getlines(file)))
+            self._imports[with_main] = count, found
         return found
 
     def executed(self, codes: Sequence[Packed] = ()) -> list[Statement]:
@@ -83,7 +105,8 @@ class Statements:
         frames = _own_frames()
         found = list(self._executed(frames))
         modules = [it.f_globals for it in frames] + [vars(module) for module, _ in self._finished.values()]
-        return list(dict.fromkeys([*found, *_in_constructors({it.get("__file__"): it for it in modules}, codes)]))
+        constructed = _in_constructors({it.get("__file__"): it for it in modules}, codes)
+        return _merged([*found, *(replace(it, is_certain=False, is_located=False) for it in constructed)])
 
     def _executed(self, frames: Sequence[FrameType]) -> Iterator[Statement]:
         """Yields the statements of imported modules, of earlier cells, and of the running code."""
@@ -92,7 +115,7 @@ class Statements:
         typed = Scanner(vars(sys.modules["__main__"]))
         for file, lines in reversed(_source.cells()):
             if file not in files and not hasattr(sys.modules["__main__"], "__file__"):
-                yield from typed.of_file(file, lines)
+                yield from uncertain(typed.of_file(file, lines))  # The cell may have raised, or run again.
         for frame in frames:
             if frame.f_globals is typed.namespace:
                 yield from typed.of_frame(frame)
@@ -101,14 +124,30 @@ class Statements:
 
     def _of_finished_modules(self, frames: Sequence[FrameType]) -> Iterator[Statement]:
         unfinished = {id(it.f_globals) for it in frames if it.f_code.co_name == "<module>"}
-        for name, module in sys.modules.copy().items():
-            if type(module) is not ModuleType or id(vars(module)) in unfinished:
+        # A module may have several names, as the script does.
+        for module, name in {module: name for name, module in own_modules()}.items():
+            if id(vars(module)) in unfinished:
                 continue
-            file = vars(module).get("__file__")
-            if isinstance(file, str) and _is_own(name, file):
-                if name not in self._finished or self._finished[name][0] is not module:
-                    self._finished[name] = module, Scanner(vars(module)).of_file(file, linecache.getlines(file))
-                yield from self._finished[name][1]
+            if name not in self._finished or self._finished[name][0] is not module:
+                file = vars(module)["__file__"]
+                self._finished[name] = module, Scanner(vars(module)).of_file(file, linecache.getlines(file))
+            yield from self._finished[name][1]
+
+
+def _key_of(definitions: Packed, initializer: Packed | None) -> object:
+    return (
+        frozenset(definitions.needs.imports | definitions.needs.restored),
+        tuple((it.file, it.line, it.text) for it, _ in definitions.code),
+        initializer and initializer.key,
+    )
+
+
+def _merged(statements: Iterable[Statement]) -> list[Statement]:
+    """Lists each statement once. One that was found twice is not certain."""
+    merged: dict[Statement, Statement] = {}
+    for it in statements:
+        merged[it] = replace(it, is_certain=False) if it in merged else it
+    return list(merged.values())
 
 
 def _in_called_functions(modules: Mapping[Any, dict[str, Any]], codes: Sequence[Packed]) -> Iterator[Statement]:
@@ -131,7 +170,7 @@ def _in_called_functions(modules: Mapping[Any, dict[str, Any]], codes: Sequence[
             for found in Scanner(modules[file]).of_function(node, modules[file], file, None, {}):
                 yield found
                 if not _names.variables_of(node).isdisjoint(re.findall(r"\w+", found.text)):
-                    yield from (found._replace(file=other, text=ast.unparse(call)) for other, call in sites)
+                    yield from (replace(found, file=other, text=ast.unparse(call)) for other, call in sites)
 
 
 def _in_constructors(modules: Mapping[Any, dict[str, Any]], codes: Sequence[Packed]) -> Iterator[Statement]:
@@ -169,11 +208,6 @@ def _values_in(statement: Statement, frames: Sequence[FrameType]) -> Iterator[ob
             yield json.dumps(value)
 
 
-def _is_own(module: str, file: str) -> bool:
-    """Whether a module is the caller's own. `__main__` may be an installed program, such as pytest."""
-    return _modules.is_own(module) and not (module == "__main__" and not _modules.is_own_path(file))
-
-
 def _own_frames() -> list[FrameType]:
     """The caller's running code, the outermost first. Other threads submit on behalf of the main thread."""
     # A variable that held this frame would form a cycle, and keep the arguments of the call alive.
@@ -181,7 +215,7 @@ def _own_frames() -> list[FrameType]:
     frames = [frame for frame, _ in traceback.walk_stack(sys._getframe(1))]
     if threading.current_thread() is not main and (top := sys._current_frames().get(main.ident or 0)):
         frames += [frame for frame, _ in traceback.walk_stack(top)]
-    own = (it for it in frames if _is_own(_definitions.name_of(it.f_globals), it.f_code.co_filename))
+    own = (it for it in frames if is_own(_definitions.name_of(it.f_globals), it.f_code.co_filename))
     return list(dict.fromkeys(own))[::-1]
 
 
@@ -201,7 +235,7 @@ def message_of(found: Sequence[Statement]) -> str:
     if len(lines) > _MAX_LISTED:
         lines[_MAX_LISTED:] = [f"\n  and {len(lines) - _MAX_LISTED} more"]
     return (
-        f"Your program configures {libraries} with statements that do not run on devices. "
+        f"Your program configures {libraries} with statements that devices cannot repeat. "
         f"Put them in a function, and give that to the pool as its initializer:{''.join(lines)}"
     )
 

@@ -10,6 +10,7 @@ from functools import cache, lru_cache
 from typing import Any
 
 from ..._common._protocol import SEEDING
+from ..._common._steps import Step
 from ..._packing._calls._batch_options import BatchOptions
 from ..._packing._calls._environment import Variables
 from ..._packing._calls._facts import windows_code_pages
@@ -31,6 +32,8 @@ _FIRST_UPLOADS = 512 << 10, 32
 _MAX_ITEM_FILES, _MAX_DEFINITION_FILES = 1024, 16
 # The bytes reserved for the other fields of `args`, and for the key of each entry.
 _ARGS_RESERVE, _ENTRY_BYTES = 256, 80
+#: The server's limit for the name of a session.
+_MAX_SESSION_CHARACTERS = 64
 # Every interpreter has these. Naming them would make a new program, which each device must fetch and load.
 _ALWAYS_IMPORTED = {"collections", "functools", "itertools", "json", "math", "os", "pathlib", "re", "sys", "time"}
 
@@ -61,6 +64,7 @@ class Batch:
         self._initializer = initializer and self._entry(initializer)
         self._seeded = set(SEEDING if seeds_with_constant(initializer) else ())
         self._state: tuple[str, str | None] | None = None
+        self._steps: tuple[Step, ...] = ()
         self._code_pages: tuple[int, int] | None = None
         self._variables: tuple[tuple[str, str], ...] = ()
 
@@ -78,6 +82,7 @@ class Batch:
             attempt.batch_options is not self.batch_options
             or attempt.opens_job
             or request.state.key != (self._state and self._state[0])
+            or request.steps != self._steps
             or len(self.attempts) == _MAX_ITEMS
             or self._bytes + size > _MAX_BYTES
             or (unsent and (self._upload_bytes >= self._max_upload_bytes or self._uploads >= self._max_uploads))
@@ -87,6 +92,8 @@ class Batch:
         ):
             return False
         if not self.attempts:
+            self._steps = request.steps
+            self._remaining -= len(json.dumps(request.steps))
             self._state = self._entry(request.state)
             self._variables = tuple((k, v) for k, v in request.state.environment.sent.items() if v is not None)
             self._code_pages = windows_code_pages() if request.state.imitates_system else None
@@ -156,6 +163,7 @@ class Batch:
         calls |= {"watchesState": True} if batch_options.watches_state else {}
         calls |= {"watchesGlobals": True} if batch_options.watches_globals else {}
         calls |= {"seeded": sorted(self._seeded)} if self._seeded else {}
+        calls |= {"steps": self._steps} if self._steps else {}
         calls |= {"stopsOverruns": True} if batch_options.stops_overruns else {}
         job = {
             "language": "python",
@@ -166,10 +174,18 @@ class Batch:
             **({"packages": [*found.names, *(it.hash for it in wheels)]} if found.names or wheels else {}),
             **{name: it for name, it in options.fields.items() if name not in ("results", "resultTypes", "env")},
         }
+        if self._steps:
+            job["session"] = _configured_session(options.fields["session"], self._steps)
         if batch_options.needs_other_machine:
             job["requires"] = {**(options.fields.get("requires") or {}), "otherMachine": True}
         text = f'{json.dumps(job, separators=(",", ":"))[:-1]},"items":[{",".join(self._items)}]}}'
         return text, [code, *wheels, *files.values(), *self.item_blobs.values()]
+
+
+def _configured_session(session: str, steps: tuple[Step, ...]) -> str:
+    """Names a session of its own for the interpreters that run these steps, because nothing undoes them."""
+    suffix = hashlib.sha256(json.dumps([session, steps]).encode()).hexdigest()[:16]
+    return f"{session[: _MAX_SESSION_CHARACTERS - len(suffix) - 1]}-{suffix}"
 
 
 @lru_cache(maxsize=32)

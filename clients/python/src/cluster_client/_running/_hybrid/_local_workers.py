@@ -137,7 +137,9 @@ class LocalWorkers:
                 return
             assert isinstance(factory, ExactRequests)
             code = request.definitions
-            pool = self._pool_for(factory.statements(code), self._generators_of(code), is_packed=True)
+            inherited = factory.inherited(code)
+            statements = [*inherited.settings, *inherited.seeds.values()]
+            pool = self._pool_for(statements, self._generators_of(code), is_packed=True)
         except DeviceDiffers as error:
             on_end([], error, None)
             return

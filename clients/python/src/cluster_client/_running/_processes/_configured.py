@@ -18,6 +18,8 @@ from collections.abc import Callable, Sequence
 from typing import Any
 
 from ..._common._state import generators_of
+from ..._packing._calls._start import FORK, method_of
+from ..._packing._pickling._own_modules import importable_main
 from ..._packing._pickling._program import Packed
 from ..._packing._pickling._scanner import MAIN_GUARDS, Statement
 from ..._packing._pickling._source import nodes_in
@@ -36,13 +38,18 @@ def is_under_main_guard() -> bool:
     return any(body[0].lineno <= lines[-1] <= (body[-1].end_lineno or 0) for body in guarded)
 
 
+def usual_method(context: object) -> str:
+    """Returns the start method that a standard pool would have here. Without a main guard, only a fork works."""
+    method = method_of(context)
+    return method if method != FORK and importable_main() and is_under_main_guard() else FORK
+
+
 def context_for(given: Any, *, is_guarded: bool) -> tuple[Any, bool]:
     """Returns the `multiprocessing` context for such processes, or None if this system has none for the program.
 
     The second value says whether a `ProcessPoolExecutor` would use it too. `given` is the pool's `mp_context`.
     """
-    method = multiprocessing.get_start_method(allow_none=True) or multiprocessing.get_all_start_methods()[0]
-    usual = given or multiprocessing.get_context(method)
+    usual = given or multiprocessing.get_context(method_of(None))
     if is_guarded or usual.get_start_method() == "fork":
         return usual, True
     return multiprocessing.get_context("fork") if sys.platform == "linux" else None, False

@@ -46,7 +46,8 @@ class Redirect:
     def create_backend(self, backend: Any, original: Original) -> None:
         from ...joblib import _DefaultBackend
 
-        _become(backend, _DefaultBackend, self._block.executor, RedirectedExecutor, original.keywords)
+        is_loky = type(backend).__name__ == "LokyBackend"
+        _become(backend, _DefaultBackend, self._block.executor, RedirectedExecutor, original.keywords, is_loky=is_loky)
 
     def configure_backend(self, _: Any, original: Original) -> Any:
         return original()
@@ -66,7 +67,7 @@ class Share:
         pool._get_sentinels = lambda: [pool._change_notifier._reader]
         self._open_locally(original, "processes")
         del pool._get_sentinels
-        attach_to_pool(pool, self._block.share((pool._initializer, pool._initargs), pickler))
+        self._share_pool(pool, pickler)
 
     def open_executor(self, executor: Any, original: Original) -> None:
         self._open_locally(original, "max_workers")
@@ -84,7 +85,7 @@ class Share:
         processes = original()
         pool = getattr(backend, "_pool", None)
         if pool:
-            shared = attach_to_pool(pool, self._block.share((pool._initializer, pool._initargs), None))
+            shared = self._share_pool(pool, None)
         else:
             shared = self._share_executor(backend._workers)
         if shared:
@@ -99,13 +100,18 @@ class Share:
             size = self._block.options.get("local_workers")
         original.func(size, *others, **original.keywords)
 
+    def _share_pool(self, pool: Any, pickler: Any) -> SharedPool | None:
+        start = self._block.start_of(pool._ctx, forks_again=pool._maxtasksperchild is not None)
+        return attach_to_pool(pool, self._block.share((pool._initializer, pool._initargs), pickler, start))
+
     def _share_executor(self, executor: Any, pickler: Any = None) -> SharedPool | None:
         """loky's executors need no `pickler`: theirs sends a function with its globals, and any process can load it."""
         given = executor._initializer, executor._initargs
         if executor._initializer is initialize:
             given = executor._initargs[1]
         executor._initializer, executor._initargs = self._wrapped_initializer(pickler, *given)
-        return attach_to_executor(executor, self._block.share(given, pickler, sends_globals=pickler is None))
+        start = self._block.start_of(executor._mp_context if pickler else executor._context, forks_again=True)
+        return attach_to_executor(executor, self._block.share(given, pickler, start, sends_globals=pickler is None))
 
     def _wrapped_initializer(self, pickler: Any, function: Any, args: Any) -> tuple[Any, Any]:
         """Lets the cache observe a process from its start, and lets that survive an initializer it cannot unpickle."""

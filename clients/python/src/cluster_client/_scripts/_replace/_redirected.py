@@ -12,6 +12,7 @@ from ..._api._pool import Pool
 from ..._errors import RanLocally
 from ..._packing._calls._exact import Warned, working_directory
 from ..._packing._calls._request import Request, ResultReader
+from ..._packing._calls._start import Start, method_of
 from ..._packing._results._unpickling import ResultIsPickle
 from ..._running._processes._pool import LocalPool
 from ..._running._tasks._task import Task
@@ -32,7 +33,9 @@ class RedirectedExecutor(ClusterExecutor, ProcessPoolExecutor):  # type: ignore[
         initargs: Iterable[Any] = (),
         *,
         max_tasks_per_child: int | None = None,
+        start_method: str | None = None,
     ) -> None:
+        """`start_method` is for a pool that is no `ProcessPoolExecutor`, and so starts its processes at once."""
         if max_workers is not None and max_workers <= 0:
             raise ValueError("max_workers must be greater than 0")
         block = active[-1]
@@ -52,6 +55,11 @@ class RedirectedExecutor(ClusterExecutor, ProcessPoolExecutor):  # type: ignore[
         options.setdefault("session", session)
         super().__init__(**options)
         self._context.join(block.context, next(generations))
+        forks_again = start_method is None or max_tasks_per_child is not None
+        if start_method is None:
+            start_method = "spawn" if max_tasks_per_child and mp_context is None else method_of(mp_context)
+        pool = self._context.pool
+        pool.start = Start(start_method, pool.warned.statements, forks_again=forks_again)
         self._context.set_size(max_workers, options.get("max_tasks_per_child"))
         self._local = LocalPool(functools.partial(_LocalExecutor, max_workers, mp_context), is_configured=True)
         self._dispatcher.run_locally = functools.partial(_run_locally, self._local, self._context.pool.warned)
@@ -91,4 +99,6 @@ def _run_locally(pool: LocalPool, warned: Warned, task: Task, request: Request, 
 
 
 class RedirectedPool(Pool):
-    _executor_class = RedirectedExecutor
+    @staticmethod
+    def _new_executor(*args: Any, **options: Any) -> ClusterExecutor:
+        return RedirectedExecutor(*args, start_method=method_of(options["mp_context"]), **options)

@@ -9,6 +9,7 @@ from typing import Any
 
 from ..._api._executor import ClusterExecutor, context_of
 from ..._packing._calls._seeds import Seeds
+from ..._packing._calls._start import LOKY, Start, method_of
 from ..._packing._files._paths import roots_of
 from ..._running._hybrid._bar import RunBar
 from ..._running._hybrid._options import check_options
@@ -40,6 +41,7 @@ class Replacement:
         self.executor = ClusterExecutor(**executor_options)
         self.context = context_of(self.executor)
         self.context.pool.is_replaced = True
+        self.context.pool.start = Start(LOKY, self.context.pool.warned.statements)
         fields = self.context.jobs.options.fields
         self.restriction = _restrictions.Restriction.of(self.executor.url, fields)
         if self.context.hybrid_run and self.options["progress"]:
@@ -54,8 +56,14 @@ class Replacement:
     def is_hybrid(self) -> bool:
         return self.context.hybrid_run is not None
 
-    def share(self, initializer: tuple[Any, Any], pickler: Any, *, sends_globals: bool = False) -> SharedPool:
-        shared = SharedPool(self.context, self.options, self._sessions, initializer, sends_globals=sends_globals)
+    def start_of(self, context: object, *, forks_again: bool) -> Start:
+        """Describes the processes of a pool that is being opened with this `multiprocessing` context."""
+        return Start(method_of(context), self.context.pool.warned.statements, forks_again=forks_again)
+
+    def share(
+        self, initializer: tuple[Any, Any], pickler: Any, start: Start, *, sends_globals: bool = False
+    ) -> SharedPool:
+        shared = SharedPool(self.context, self.options, self._sessions, initializer, start, sends_globals=sends_globals)
         shared.pickler = pickler
         shared.advisor = self.advisor
         self.has_pools = True

@@ -26,6 +26,7 @@ from ..._packing._calls._exact import ExactRequests, PoolState
 from ..._packing._calls._joblib import check_scikit_learn
 from ..._packing._calls._packing import fitting
 from ..._packing._calls._request import Request
+from ..._packing._calls._start import Start
 from ..._packing._files._sharing import Sharing
 from ..._packing._pickling._program import Packed, packed_initializer
 from ..._running._pipeline import Pipeline
@@ -57,6 +58,7 @@ class SharedPool:
         options: dict[str, Any],
         sessions: Sessions,
         initializer: Any,
+        start: Start,
         *,
         sends_globals: bool,
     ) -> None:
@@ -68,6 +70,7 @@ class SharedPool:
         self._block_state = context.pool
         self._options = options
         self._initializer = initializer
+        self._start = start
         self._sends_globals = sends_globals
         self._generation = next(generations)
         self._sessions = sessions
@@ -99,7 +102,7 @@ class SharedPool:
         sharing = Sharing(self._options["share"], self._options["outputs"], self._initializer[1])
         frozen: Any = None if self._sends_globals else {}
         state = replace(self._block_state, sharing=sharing, generation=self._generation, frozen=frozen)
-        return replace(state, has_one_process=self.queue.processes == 1)
+        return replace(state, start=self._start, has_one_process=self.queue.processes == 1)
 
     # The cache
 
