@@ -46,13 +46,19 @@ def run_batch(nesting_level: int, calls: Sequence[Call], stops_overruns: bool = 
 def call_each(calls: Sequence[Call], others: Sequence[Call] = (), stops_overruns: bool = False) -> list[Any]:
     """Runs a batch. `others` are calls of the same chunk, which only show which objects are shared.
 
-    With `stops_overruns`, it may return the values of only the first calls.
+    With `stops_overruns`, it may return the values of only the first calls, unless those change what they share.
     """
     numbered = until_overrun if stops_overruns else enumerate
     # An item may have several batches. Once one has left state, the monitor keeps the evidence.
     if monitor and not monitor.possible_change():
+        monitor.changes_arguments()  # It remembers that for the whole item.
         monitor.unchanged = monitor.watch or monitor.unchanged
         monitor.begin(calls, shared_among(calls, others))
     # Several calls would read each other's checkpoints, so they get none.
     with _current.running(None) if len(calls) > 1 else contextlib.nullcontext():
-        return [(monitor or Monitor()).call(position, call) for position, call in numbered(calls)]
+        caller = monitor or Monitor()
+        values = [caller.call(position, call) for position, call in numbered(calls)]
+        made = len(values)
+        if made < len(calls) and caller.changes_arguments():
+            values += [caller.call(position, call) for position, call in enumerate(calls[made:], made)]
+        return values

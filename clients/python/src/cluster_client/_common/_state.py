@@ -65,13 +65,15 @@ class Watch:
         self._members = _MAX_MEMBERS
         self._bytes = _MAX_BYTES
         self._pending = {key: (f"`{it.__name__}`", it) for key, it in self._code.items()}
-        self._pending |= {id(it): (SHARED, it) for it in shared}
-        self._visit_pending()
+        # The globals come first, because a change to one outlasts its chunk even if an argument leads to it too.
+        visited: set[int] = set()
+        self._visit_pending(visited)
+        self._pending = {id(it): (SHARED, it) for it in shared}
+        self._visit_pending(visited)
         if SHARED in self.sampled:
             self._probe_content(SHARED, self.sampled.pop(SHARED))
 
-    def _visit_pending(self) -> None:
-        visited: set[int] = set()
+    def _visit_pending(self, visited: set[int]) -> None:
         while self._pending:
             key = next(iter(self._pending))
             name, value = self._pending.pop(key)
@@ -100,6 +102,15 @@ class Watch:
         """Names the variables that have changed."""
         return list(dict.fromkeys(name for name, read, before in self.probes if not _is_same(read, before)))
 
+    def changed_variables(self) -> list[str]:
+        """Like `changes`, without the shared objects."""
+        probes = (it for it in self.probes if it[0] != SHARED)
+        return list(dict.fromkeys(name for name, read, before in probes if not _is_same(read, before)))
+
+    def may_have_changed_shared(self) -> bool:
+        probes = (it for it in self.probes if it[0] == SHARED)
+        return SHARED in self.uncomparable or not all(_is_same(read, before) for _, read, before in probes)
+
     def _probe(self, name: str, read: Callable[[], Sequence[Any]]) -> None:
         before = read()
         self.probes.append((name, read, before))
@@ -118,6 +129,7 @@ class Watch:
         kind = type(value)
         if kind is FunctionType and is_own_namespace(value.__globals__):
             self._visit_code(value.__code__, value.__globals__)
+            name = f"`{value.__name__}`" if name == SHARED else name  # A pickle only names a function.
             self._follow(name, [vars(value), value.__defaults__, value.__kwdefaults__, value.__closure__])
         elif _is(value, type):
             if _is_own_class(value) and not issubclass(value, enum.Enum):
@@ -238,6 +250,7 @@ class Monitor:
 
     #: A snapshot that was found unchanged, with no code running since. Taking another costs more than a short call.
     unchanged: Watch | None = None
+    _has_changed_shared = False
 
     def begin(self, calls: Sequence[Call], shared: Sequence[object]) -> None:
         known, self.unchanged = self.unchanged, None
@@ -248,13 +261,19 @@ class Monitor:
 
     def change(self) -> str | None:
         """Names a variable that the calls so far have changed. It is called at least once, after the last call."""
-        return next(iter(self.watch.changes()), None) if self.watch else None
+        return next(iter(self.watch.changed_variables()), None) if self.watch else None
 
     def possible_change(self) -> str | None:
         """Like `change`, but also names a variable that cannot be compared."""
         if self.watch is None:
             return None
-        return self.change() or next(iter(self.watch.uncomparable), None)
+        return self.change() or next((it for it in self.watch.uncomparable if it != SHARED), None)
+
+    def changes_arguments(self) -> bool:
+        """Whether calls may have changed an object that they share. Such a change ends with their chunk."""
+        if self.watch and not self._has_changed_shared:
+            self._has_changed_shared = self.watch.may_have_changed_shared()
+        return self._has_changed_shared
 
 
 def generators_of(definitions: Sequence[object]) -> list[tuple[str, Callable[[], object]]]:

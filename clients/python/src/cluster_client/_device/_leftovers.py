@@ -8,7 +8,7 @@ from pathlib import Path
 
 from .._common import _batches
 from .._common._protocol import DEVICE_TEMPORARY
-from .._common._state import Monitor, Watch
+from .._common._state import SHARED, Monitor, Watch
 from ._call_hooks import CallHooks, Item
 
 
@@ -16,6 +16,7 @@ class Leftovers(CallHooks):
     """Reports the variables that an item has changed, in the section `changed`.
 
     In a hybrid run, the section `state` also names one of them, or a temporary file that was left, and both are undone.
+    The section `arguments` says that calls may have changed an object that they share.
     """
 
     #: The variables after the previous item, if that was watched and changed nothing.
@@ -38,13 +39,15 @@ class Leftovers(CallHooks):
         ended, _batches.monitor = _batches.monitor, None
         if ended is None:
             return
-        changed = ended.watch.changes() if ended.watch else []
+        changed = ended.watch.changed_variables() if ended.watch else []
         if changed:
             item.sections["changed"] = changed
         if self._files is not None:
             for path in (left := _temporary_files() - self._files):
                 path.unlink()
-            uncomparable = ended.watch.uncomparable if ended.watch else {}
+            if ended.changes_arguments():
+                item.sections["arguments"] = True
+            uncomparable = [it for it in ended.watch.uncomparable if it != SHARED] if ended.watch else []
             if changed := ["the temporary directory"] if left else [*changed, *uncomparable]:
                 item.sections["state"] = changed[0]
         # Devices that check each other must report the same, whichever items they have run before.

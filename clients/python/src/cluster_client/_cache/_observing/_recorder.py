@@ -153,7 +153,8 @@ class Recorder(Monitor):
             changes += _settle_held_records()
         _note_changers(changes, self._results)
         if changes:
-            self._change = changes[0]
+            self._change = next((it for it in changes if it != SHARED), self._change)
+            self._has_changed_shared |= SHARED in changes
             self._watch_again()
         results = {key: it for key, it in self._results.items() if it}
         if instructions is None or not results:

@@ -182,6 +182,7 @@ class TentativeResult:
         self._line = line if reader.listener else {}
         change = self._message.sections.get("state")
         self.change = change[:200] if type(change) is str else None
+        self.changes_arguments = "arguments" in self._message.sections
         #: The values of the calls that have run.
         self.values = [value for value, _ in started_among(self._message.outcomes)]
         self.has_effects = _has_effects(self._message)
@@ -208,7 +209,7 @@ class TentativeResult:
                 if all(error is None for _, error in self._message.outcomes[: len(self.values)]):
                     self._reader.show(self._message)
         outcomes = self._message.outcomes[: len(self.values)]
-        if self._reader.listener and not (self.device_failure or self.change):
+        if self._reader.listener and not (self.device_failure or self.change or self.changes_arguments):
             self._reader.listener.on_device_result(self._reader, self._line, self._message.outcomes)
         return outcomes
 

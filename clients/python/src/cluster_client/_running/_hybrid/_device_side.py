@@ -74,6 +74,7 @@ class DeviceSide:
         self._send_unpicklable()
         if queue.forecast.remote.capacity:
             self._run_samples()
+            queue.join_pieces()
             self._offer_queued_tasks()
         unsent = self._unsent_attempts
         self._unsent_attempts = []
@@ -155,7 +156,7 @@ class DeviceSide:
         kinds = {kind for kind, task in examples.items() if self._queue.forecast.is_worth_sending(task, now)}
         if not kinds:
             return []
-        return [task for task in tasks if (task.function, task.calls) in kinds]
+        return [task for task in tasks if (task.function, task.calls) in kinds and not task.is_cut_off]
 
     def _pack_and_start(self, attempt: Attempt) -> None:
         task = attempt.task
@@ -348,6 +349,7 @@ class DeviceSide:
         except BaseException as error:
             self._leave_to_local_processes(attempt, error)
             return
+        function.changes_arguments |= result.changes_arguments
         if result.change and not (result.device_failure or task.pickling_error):
             self._queue.keep_local(function, result.change)
         if result.device_failure and not task.pickling_error:
@@ -395,7 +397,8 @@ class DeviceSide:
         held = self._awaiting_comparison
         self._awaiting_comparison = []
         for attempt in held:
-            if attempt.task.function.is_banned and not attempt.task.pickling_error:
+            is_unusable = attempt.function.is_banned or any(task.is_cut_off for task in attempt.tasks)
+            if is_unusable and not attempt.task.pickling_error:
                 self._leave_to_local_processes(attempt, None)
             elif attempt.check and attempt.check.has_passed:
                 self._accept_result(attempt)

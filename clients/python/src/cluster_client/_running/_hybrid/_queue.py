@@ -265,6 +265,20 @@ class SharedQueue:
         self.move(head, State.OFFERED if attempt else State.LOCAL)
         return head
 
+    def join_pieces(self) -> None:
+        """Makes chunks whole again whose calls have turned out to change an object that they share."""
+        attempts: list[Attempt] = []
+        with self.lock:
+            divided = (task.parent for task in self._queued[: self.capacity] if task.function.changes_arguments)
+            for chunk in dict.fromkeys(filter(None, divided)):
+                pieces = chunk.open_pieces()
+                if len(pieces) > 1 and self.waiting.issuperset(pieces) and self.reserved.isdisjoint(pieces):
+                    joined = chunk.join(pieces)
+                    joined.position = (*pieces[0].position, 0)
+                    self.move(joined, State.QUEUED)
+                    attempts += [attempt for piece in pieces for attempt in self.move(piece, State.DONE)]
+        self.host.abandon(attempts)
+
     def split_local(self, task: Task, finished: int) -> Task:
         """Like `split`, for a task that a local process has stopped early. One that was dropped stays as it is."""
         with self.lock:

@@ -22,6 +22,8 @@ class Report(NamedTuple):
     #: Whether the calls are known to have left no state. Without a `change`, they may still have.
     is_stateless: bool = False
     cpu_seconds: float = 0.0
+    #: Whether the calls may have changed an object that they share.
+    changes_arguments: bool = False
 
 
 _initializer_error: Exception | None = None
@@ -60,10 +62,12 @@ def run(chunk: Chunk | Exception, monitor: Monitor, needed: int, stops_overruns:
             numbered = until_overrun if stops_overruns else enumerate
             values = [monitor.call(position, call) for position, call in numbered(chunk.calls(needed))]
         made = len(values)
-        if made < len(chunk.items) and monitor.possible_change():
+        if made < len(chunk.items) and (monitor.possible_change() or monitor.changes_arguments()):
             values += [monitor.call(position, call) for position, call in enumerate(chunk.calls()[made:], made)]
     finally:
         change = monitor.change()
-    is_stateless = change is None and not (monitor.watch and monitor.watch.uncomparable)
+    changes_arguments = monitor.changes_arguments()
+    is_stateless = change is None and not (changes_arguments or (monitor.watch and monitor.watch.uncomparable))
     seconds = time.perf_counter() - began
-    return Report(values, change, None, seconds, monitor.uses, is_stateless, time.process_time() - cpu_before)
+    cpu_seconds = time.process_time() - cpu_before
+    return Report(values, change, None, seconds, monitor.uses, is_stateless, cpu_seconds, changes_arguments)

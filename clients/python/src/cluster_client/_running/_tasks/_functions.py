@@ -101,6 +101,8 @@ class Function:
         self.is_banned = False
         #: Whether a call has left state behind, so that the function must run as in a pool without devices.
         self.has_state = False
+        #: Whether its calls change an object that they share, so that one interpreter must run a whole chunk.
+        self.changes_arguments = False
         #: Whether its calls may draw from a default generator that the program has seeded.
         self.is_seeded = False
         #: Whether a device's result has had output or files. None before the first result.
@@ -121,6 +123,10 @@ class Function:
     @property
     def stays_local(self) -> bool:
         return self.is_banned or self.failures >= _MAX_FAILURES
+
+    @property
+    def needs_whole_chunks(self) -> bool:
+        return self.has_state or self.changes_arguments
 
     @property
     def has_helped(self) -> bool:

@@ -215,6 +215,24 @@ class Task:
         self.source.select(self, piece)
         return piece
 
+    def join(self, pieces: Sequence[Task]) -> Task:
+        """Replaces open pieces that nothing is running with a single one. The caller ends those."""
+        assert self._split
+        joined = self._new_piece([position for piece in pieces for position in piece.positions])
+        entries = [piece.entry for piece in pieces]
+        joined.entry = Entry.joined(entries) if all(entries) else None
+        joined.lacks_entry = all(piece.lacks_entry for piece in pieces)
+        self._split.replace(pieces, joined)
+        return joined
+
+    @property
+    def is_cut_off(self) -> bool:
+        """Whether its calls must not run by themselves, because they share changes with other pieces of a chunk."""
+        parent = self.parent
+        if parent is None or not self.function.changes_arguments:
+            return False
+        return parent.open_pieces() != [self] or parent.is_cut_off
+
     def open_pieces(self) -> list[Task]:
         """The pieces that have not ended, in order."""
         split = self._split
@@ -304,6 +322,12 @@ class _Split:
     def open_pieces(self) -> list[Task]:
         with self._lock:
             return list(self._open)
+
+    def replace(self, pieces: Sequence[Task], joined: Task) -> None:
+        with self._lock:
+            for piece in pieces:
+                del self._open[piece]
+            self._open[joined] = None
 
     def collect(self, piece: Task, values: Sequence[Any], errors: Errors) -> None:
         skipped: Sequence[Task] = ()

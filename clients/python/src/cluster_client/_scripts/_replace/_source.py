@@ -60,6 +60,8 @@ class PoolSource(Source):
 
     def piece_size(self, task: Task) -> int:
         function = task.function
+        if function.changes_arguments:
+            return task.calls
         # joblib's batches differ from run to run, and a device's files and output can only be reused for a whole task.
         if _chunk_of(task).joblib and self._pool.run.slots and not (function.stays_local or function.may_batch):
             return 1
@@ -78,7 +80,7 @@ class PoolSource(Source):
                 task.size = len(task.sealed.content)
 
     def keeps_order(self, task: Task) -> bool:
-        return task.function.has_state or bool(self.division and not self._is_stateless)
+        return task.function.needs_whole_chunks or bool(self.division and not self._is_stateless)
 
     def skip(self, pieces: Sequence[Task]) -> Sequence[Task]:
         return self._pool.queue.drop(*pieces, only_waiting=True)
@@ -132,7 +134,7 @@ class PoolSource(Source):
     def local_call(self, task: Task) -> tuple[Any, tuple[Any, ...], dict[str, Any]]:
         """Returns the call that a process of the pool makes for a task and its followers."""
         chunk = _for_process([task, *task.followers])
-        needed = len(chunk.items) if task.function.has_state else task.calls
+        needed = len(chunk.items) if task.function.needs_whole_chunks else task.calls
         if self._pool.pickler and task.sealed is None:
             task.sealed = Sealed(chunk, self._pool.pickler)
         stops_overruns = task.may_stop_early and bool(self._pool.run.slots) and not task.function.stays_local
@@ -165,6 +167,7 @@ class PoolSource(Source):
         if error is not None and (report.load_error or is_unpicklable) and self._pool.run.has_devices(queue):
             queue.leave_to_devices(task, error)
             return
+        task.function.changes_arguments |= report.changes_arguments
         if report.change:
             queue.keep_local(task.function, report.change)
         elif report.is_stateless:
