@@ -240,7 +240,8 @@ class DeviceSide:
                 f"The script makes only {count} at a time, at most one for each process, so none waits for a device. "
                 f"{slots:,} {unit}s would fill the fleet, and {4 * slots:,} would keep it busy"
             )
-            self._host.note(task.function, "few tasks", text)
+            tasks = task.function.most_tasks
+            self._host.note(task.function, "few tasks", text, lambda _: queue.advise_on_cores(tasks, 4 * slots))
 
     # Comparing devices' results with local ones
 

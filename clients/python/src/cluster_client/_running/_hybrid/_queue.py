@@ -107,6 +107,8 @@ class SharedQueue:
         self.request_more: Callable[[Function], object] | None = None
         #: Is told the number of trivial calls of a function that have skipped the queue.
         self.on_bypassed: Callable[[Function, int], None] = lambda *_: None
+        #: Gets the number of a function's tasks and the number that would keep devices busy. Returns lines of advice.
+        self.advise_on_cores: Callable[[int, int], Sequence[str]] = lambda *_: ()
         self._queued_bytes = self._ended_local_tasks = 0
         #: The most tasks that a batch would have now.
         self.batch_size = 1

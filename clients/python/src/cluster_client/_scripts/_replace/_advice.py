@@ -60,6 +60,14 @@ class Advisor:
         self._added["packages"] += packages
         return self._suggested_command()
 
+    def advise_on_cores(self, tasks: int, wanted: int) -> list[str]:
+        """Returns the lines that follow the note on a function with too few tasks, if there may be one for each core."""
+        cores = os.cpu_count() or 1
+        if not cores // 2 <= tasks <= cores < wanted:  # A script may count only the physical cores, or spare one.
+            return []
+        command = self._command({**self._added, "cpu_count": wanted})
+        return ["If it cuts its work into one piece for each core, let it see more cores:", f"  {command}"]
+
     def advise(self, function: str, values: Sequence[Any], reason: str) -> list[str]:
         """Returns the lines that follow the note on a function. `values` are some of its local results."""
         if self._needs_device_versions and VERSIONS_ADVICE in reason:

@@ -27,7 +27,7 @@ from ..._packing._calls._environment import from_flags
 from ..._packing._packages import _remedy
 from ..._packing._pickling._loaded import remember
 from ..._running._hybrid._options import excluding_option
-from ..._support import IMPORTED_AT
+from ..._support import IMPORTED_AT, _cores
 from ..._support._display import write_line
 from . import _block
 from ._advice import Advisor
@@ -35,6 +35,7 @@ from ._idle import IdleNote
 from ._replacement import Replacement
 from ._watchdog import Watchdog
 
+_MAX_CPU_COUNT = 100_000
 _MANY = {"action": "append"}
 _NUMBER = {"type": int, "metavar": "N"}
 _SWITCH = {"action": "store_true"}
@@ -44,6 +45,7 @@ _OPTIONS: dict[str, tuple[str, dict[str, Any]]] = {
     "hybrid": ("computes on this machine too, and runs here whatever devices cannot (default: yes)", _YES_OR_NO),
     "compare": ("first compares devices with this machine (default: yes)", _YES_OR_NO),
     "local_workers": ("the size of a pool that the script gives none (default: all cores)", _NUMBER),
+    "cpu_count": ("the number of cores that the script sees, while its pools keep to this machine's", _NUMBER),
     "device_versions": ("uses the devices' versions of the scientific packages and --packages in this run", _SWITCH),
     "accept": ("accepts the results despite each doubt whose text has these words", {**_MANY, "metavar": "WORDS"}),
     "resume": ("reuses the results of earlier runs with the same files, variables and packages", _SWITCH),
@@ -153,6 +155,8 @@ def run(given: argparse.Namespace) -> int:
         replacement = _block.begin(_options(given))
     except (AttributeError, ImportError, OSError, TypeError, ValueError) as error:
         raise ClusterError(_as_flags(str(error))) from None
+    if given.cpu_count:
+        _cores.report(given.cpu_count, given.local_workers or getattr(os, "process_cpu_count", os.cpu_count)() or 1)
     replacement.advisor = Advisor(replacement.options, functools.partial(_command, given))
     _remedy.command_with_device_versions = replacement.advisor.command_with_device_versions
     if replacement.context.cache:
@@ -273,6 +277,8 @@ def _options(given: argparse.Namespace) -> dict[str, Any]:
     _errors.ACCEPTED_DOUBTS[:] = map(_errors.words_of, options.pop("accept", ()))
     if not all(_errors.ACCEPTED_DOUBTS):
         raise ValueError("--accept takes some words of a doubt, such as --accept 'read the name of the machine'")
+    if not 1 <= options.pop("cpu_count", 1) <= _MAX_CPU_COUNT:
+        raise ValueError(f"--cpu-count must be between 1 and {_MAX_CPU_COUNT:,}")
     if options.get("ignore_changes"):
         options["resume"] = True
     if options.pop("keep", True):

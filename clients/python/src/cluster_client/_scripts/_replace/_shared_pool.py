@@ -89,6 +89,8 @@ class SharedPool:
     def open(self, processes: int, wake: Callable[[], None], has_ended: Callable[[], bool]) -> None:
         self.queue = self.run.new_queue(processes, wake, has_ended, self._jobs.max_in_flight)
         self.queue.on_bypassed = self._count_skipped
+        if self.advisor:
+            self.queue.advise_on_cores = self.advisor.advise_on_cores
         script = self._jobs.connection.script
         self.pipeline = Pipeline(self.queue, script, is_private=self.run.is_private, runs_callbacks=False)
 
