@@ -85,6 +85,7 @@ def joblib_batches(calls):
 
 class Result:
     cpu_seconds, change, has_effects, device_failure = 0.0, None, False, None
+    changes_arguments = False
 
     def __init__(self):
         self.values = []

@@ -422,7 +422,40 @@ def test_server_learns_the_type_and_line_of_a_local_exception_but_none_of_its_te
 def test_callee_with_state_gets_the_chunks_of_the_standard_pool(state, directory):
     body = "with multiprocessing.Pool(2) as pool: print(pool.map(__import__('random').Random(7).randrange, [99] * 200))"
     output, messages = run(directory, body, "--hybrid")
-    assert output == run(directory, body)[0] and "It changes an object that its calls share" in messages
+    assert output == run(directory, body)[0] and "run on this machine" not in messages
+
+
+@pytest.mark.parametrize("kind", ["default chunks", "chosen chunks", pytest.param("joblib", marks=pytest.mark.slow)])
+def test_chunk_whose_calls_change_a_shared_argument_runs_whole_on_a_device(state, directory, kind):
+    definitions = """
+        import functools, joblib
+
+        def count(seen, number):
+            if is_device():
+                sys.modules["cluster_client._common._batches"].BATCH_SECONDS = 0
+            pause()
+            seen.append(number)
+            return len(seen)
+    """
+    pool, loop = {
+        "default chunks": ("multiprocessing.Pool(2)", "pool.map(call, range(24))"),
+        "chosen chunks": ("ProcessPoolExecutor(2)", "pool.map(call, range(24), chunksize=3)"),
+        "joblib": ("joblib.Parallel(2, batch_size=3, pre_dispatch='all')", "pool((call, (n,), {}) for n in range(24))"),
+    }[kind]
+    body = f"""
+        call = functools.partial(count, [])
+        with {pool} as pool:
+            while not (helped() or notes()):
+                print(list({loop}))
+    """
+    output, messages = run(directory, body, "--hybrid", definitions=definitions)
+    assert set(output) == {str([1, 2, 3] * 8)} and sides(messages)[1] > 0
+
+
+def test_changed_argument_does_not_hide_a_changed_global(state, directory):
+    definitions = "rows = []\ndef collect(seen, number): seen.append(number); rows.append(number)"
+    body = "multiprocessing.Pool(1).map(__import__('functools').partial(collect, []), range(8))"
+    assert "It changes `rows`" in run(directory, body, "--hybrid", definitions=definitions)[1]
 
 
 def until_noted(function):
@@ -682,5 +715,6 @@ def test_script_with_one_call_for_each_process_learns_how_many_would_fill_the_fl
             while not notes():
                 pool.map(square, range(2))
     """
-    _, messages = run(directory, body, "--hybrid")
+    _, messages = run(directory, body, "--hybrid", "--cpu-count", "2", "--local-workers", "2")
     assert "at most one for each process" in messages and "8 calls would fill the fleet" in messages
+    assert "--cpu-count 32 script.py" in messages

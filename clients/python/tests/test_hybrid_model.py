@@ -26,6 +26,7 @@ class Result:
     """A simulated result of a device. `accept` records that the task took effect, or fails if `is_refused` is set."""
 
     cpu_seconds, change, has_effects, has_raised = 0.0, None, False, False
+    changes_arguments = False
 
     def __init__(self, tasks, values, device_failure=None, is_refused=False):
         self.tasks, self.values, self.device_failure, self.is_refused = tasks, values, device_failure, is_refused

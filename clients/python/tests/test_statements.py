@@ -25,8 +25,8 @@ random.seed(1)
 csv.register_dialect("pipes", delimiter="|")  # !
 old = csv.field_size_limit()
 copyreg.pickle(range, lambda it: (range, (0,)))  # !
-math.tau = 6  # !
-Template.delimiter = "%"  # !
+math.tau = 'tau'.upper()  # !
+Template.delimiter = "%"
 setattr(json.JSONEncoder, "item_separator", ";")  # !
 ET.register_namespace("a", "urn:a")
 calendar.setfirstweekday(6)
@@ -99,7 +99,7 @@ if __name__ == "__main__":
 """
 
 
-def test_statements_of_scripts_and_modules_are_named_in_one_error(state, tmp_path):
+def test_statements_that_devices_cannot_repeat_are_named_in_one_error(state, tmp_path):
     files = {"script.py": SCRIPT, "settings.py": SETTINGS}
     for name, text in files.items():
         (tmp_path / name).write_text(text)
@@ -107,7 +107,7 @@ def test_statements_of_scripts_and_modules_are_named_in_one_error(state, tmp_pat
     assert done.returncode == 0, done.stderr
     [warning] = json.loads(done.stdout)
     assert warning.startswith("DeviceDiffers") and "as its initializer" in warning
-    assert "line 13: math.tau = 6" in warning
+    assert "line 13: math.tau = 'tau'.upper()" in warning
     lines = [(name, number, it) for name, text in files.items() for number, it in enumerate(text.split("\n"), 1)]
     expected = {(name, str(number)) for name, number, it in lines if it.endswith("# !")}
     assert set(re.findall(r"(\S+), line (\d+)", warning)) == expected, warning
@@ -117,18 +117,18 @@ def test_statements_of_scripts_and_modules_are_named_in_one_error(state, tmp_pat
 @pytest.mark.slow
 def test_statements_of_earlier_cells_are_reported_where_they_matter(state):
     cells = [
-        "import random\nfrom cluster_client import ClusterExecutor\npool = ClusterExecutor()",
-        "random.seed(5)",
-        "print(pool.submit(lambda: random.Random(1).randrange(1)).result())",
-        "print(pool.submit(lambda: (random.seed(1), random.randrange(1))[1]).result())",
-        "print(repr(pool.submit(lambda: random.randrange(1)).exception()))",
+        "import csv, random\nfrom cluster_client import ClusterExecutor\npool = ClusterExecutor()",
+        "csv.field_size_limit(5); random.seed(5)",
+        "print(pool.submit(lambda: random.randrange(1)).result())",
+        "print(pool.submit(lambda: (csv.field_size_limit(1), 0)[1]).result())",
+        "print(repr(pool.submit(lambda: csv.field_size_limit()).exception()))",
     ]
     shell = (
         "import sys, json\nfrom IPython.core.interactiveshell import InteractiveShell\n"
         "for cell in json.load(sys.stdin): InteractiveShell.instance().run_cell(cell, store_history=True).raise_error()"
     )
     done = subprocess.run([sys.executable, "-c", shell], input=json.dumps(cells), text=True, capture_output=True)
-    assert [it if it == "0" else "random.seed(5)" in it for it in done.stdout.splitlines()] == ["0", "0", True], done
+    assert [it if it == "0" else "size_limit(5)" in it for it in done.stdout.splitlines()] == ["0", "0", True], done
 
 
 @pytest.mark.scientific

@@ -27,9 +27,9 @@ INDIFFERENT = "platform.platform(), tempfile.TemporaryDirectory().cleanup(), __i
 PROGRAM = "subprocess.check_output(['echo'])"
 DEFINITIONS = """
 import argparse, platform, subprocess, tempfile
-from cluster_client._packing._calls import _facts
+from cluster_client._support import _cores
 
-vars(_facts)["_CORES"] = int(os.environ["SLURM_CPUS_ON_NODE"])
+vars(_cores)["reported"] = int(os.environ["SLURM_CPUS_ON_NODE"])
 argparse.ArgumentParser().parse_args()
 
 def work():

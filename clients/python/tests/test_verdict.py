@@ -18,8 +18,10 @@ from test_hybrid import directory, run, sides, start  # noqa: F401
 from test_interactive import SHELL
 
 from cluster_client import Cluster, ClusterExecutor, DeviceDiffers
+from cluster_client._packing._calls._start import FORK, OwnStart
 from cluster_client._packing._pickling._program import packed
 from cluster_client._packing._pickling._state_uses import is_cache
+from cluster_client._packing._pickling._statements import Statements
 
 GENERATOR = random.Random(1)
 SEEN = []
@@ -176,7 +178,13 @@ def test_draws_are_doubted_if_interpreters_would_repeat_them(executor, initializ
         assert cause in doubts[0] if cause else doubts == []
 
 
-def test_seed_of_the_script_matters_only_to_calls_that_draw_before_they_seed(pool):
+def inherit_seeds(pool, monkeypatch):
+    """Makes a pool stand for one whose processes have all seeds of the running test."""
+    monkeypatch.setattr(pool._context.pool, "start", OwnStart(FORK, Statements()))
+    monkeypatch.setattr("cluster_client._packing._calls._start._RESEEDED", ())
+
+
+def test_seed_of_the_script_matters_only_to_calls_that_draw_before_they_seed(pool, monkeypatch):
     def seeds_if_asked(seed):
         if seed:
             random.seed(seed)
@@ -191,6 +199,7 @@ def test_seed_of_the_script_matters_only_to_calls_that_draw_before_they_seed(poo
         random.setstate(state)
         return random.random()
 
+    inherit_seeds(pool, monkeypatch)
     random.seed(42)
     assert pool.submit(seeds_if_asked, 3).result() == random.Random(3).random()
     assert doubts_of(pool.submit(lambda: random.Random(1).random())) == []
@@ -198,7 +207,7 @@ def test_seed_of_the_script_matters_only_to_calls_that_draw_before_they_seed(poo
         assert "random.seed(42)" in doubts_of(pool.submit(*call))[0]
 
 
-def test_seed_of_numpy_matters_to_libraries_that_draw_from_it(science):
+def test_seed_of_numpy_matters_to_libraries_that_draw_from_it(science, monkeypatch):
     import numpy as np
     from numpy.random import seed
     from sklearn.model_selection import train_test_split
@@ -206,6 +215,7 @@ def test_seed_of_numpy_matters_to_libraries_that_draw_from_it(science):
     def split(state):
         return train_test_split(range(8), random_state=state)
 
+    inherit_seeds(science, monkeypatch)
     np.random.seed(42)
     assert "np.random.seed(42)" in doubts_of(science.submit(split, None))[0]
     assert science.submit(split, 1).result() == split(1)

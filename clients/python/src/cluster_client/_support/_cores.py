@@ -17,10 +17,15 @@ _MULTIPROCESSING = ("multiprocessing", "multiprocess")
 #: Runs first in a new interpreter, whose globals must equal the script's. Its `sys.path` is not restored yet.
 _IN_CHILD = "import sys; sys.path.append({home!r}); import {module} as it; it.report({cores}, {processes}); del it\n"
 
+#: The number of cores that the program sees.
+reported = os.cpu_count()
+
 
 @functools.cache
 def report(cores: int, processes: int) -> None:
     """From now on, this process and those that it starts count `cores`, and no pool has more than `processes`."""
+    global reported
+    reported = cores
 
     def count(*_: object, **__: object) -> int:
         return cores

@@ -8,6 +8,7 @@ import sys
 from typing import Any
 
 from ..._common._protocol import is_c_locale
+from ..._support import _cores
 
 _CATEGORIES = ("LC_COLLATE", "LC_MONETARY", "LC_NUMERIC", "LC_TIME")
 
@@ -19,7 +20,7 @@ def read(*, sends_arguments: bool, generation: int) -> dict[str, Any]:
         "arguments": [*map(str, sys.argv if sends_arguments else sys.argv[:1])],
         "has_more_arguments": len(sys.argv) > 1 and not sends_arguments,
         "parent": os.getpid(),
-        "cores": os.cpu_count(),
+        "cores": _cores.reported,
         "locale": categories,
         "conventions": locale.localeconv() if categories else {},
         # Python sets this category from the environment when it starts.

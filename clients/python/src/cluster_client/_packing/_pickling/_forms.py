@@ -85,7 +85,8 @@ class _Rewriter(ast.NodeTransformer):
             return Form()
         code = None
         with contextlib.suppress(_NotConstant):
-            code = value and _publishable(f"{place} = {self._constant(value)}", value)
+            if value:
+                code = _publishable(f"{place} = {self._constant(value)}", value)
         stored = (it for it in self._nodes if isinstance(it, ast.Attribute | ast.Subscript))
         return Form(place, code, _lines_with(target, [it for it in stored if not isinstance(it.ctx, ast.Load)]))
 
@@ -99,7 +100,9 @@ class _Rewriter(ast.NodeTransformer):
             return Form()
         if _RANDOM.search(code):
             return Form()
-        return Form(None, code, _lines_with(call.func, [it.func for it in self._nodes if isinstance(it, ast.Call)]))
+        # A function that takes a setting only reads it when it is called without one.
+        calls = (it for it in self._nodes if isinstance(it, ast.Call) and (it.args or it.keywords or not arguments))
+        return Form(None, code, _lines_with(call.func, [it.func for it in calls]))
 
     def _place(self, node: ast.expr) -> str:
         match node:

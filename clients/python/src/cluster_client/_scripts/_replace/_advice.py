@@ -61,7 +61,7 @@ class Advisor:
         return self._suggested_command()
 
     def advise_on_cores(self, tasks: int, wanted: int) -> list[str]:
-        """Returns the lines that follow the note on a function with too few tasks, if there may be one for each core."""
+        """Returns the lines that follow the note on too few tasks, if there may be one task for each core."""
         cores = os.cpu_count() or 1
         if not cores // 2 <= tasks <= cores < wanted:  # A script may count only the physical cores, or spare one.
             return []

@@ -84,10 +84,7 @@ class Share:
     def configure_backend(self, backend: Any, original: Original) -> Any:
         processes = original()
         pool = getattr(backend, "_pool", None)
-        if pool:
-            shared = self._share_pool(pool, None)
-        else:
-            shared = self._share_executor(backend._workers)
+        shared = self._share_pool(pool, None) if pool else self._share_executor(backend._workers)
         if shared:
             shared.queue.request_more = ExtraBatches(backend, shared).dispatch
         return processes
