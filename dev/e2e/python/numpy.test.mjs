@@ -45,6 +45,17 @@ test("an overflow of a library's integers is an error", async () => {
   assert.deepEqual(await call(job(program('overflow.py'), { files })), []);
 });
 
+test('only a seeded generator of NumPy in a global fails the shards that draw from it', async () => {
+  const { call } = await startExecutor(cache);
+  const seeded = ['default_rng(42)', `default_rng(${2n ** 127n + 1n})`, 'RandomState(1)', 'default_rng(1).spawn(2)[1]'];
+  const unseeded = ['default_rng()', 'RandomState()', 'default_rng().spawn(2)[1]', 'default_rng(secrets.randbits(64))'];
+  for (const make of [...seeded, ...unseeded]) {
+    const code = `import numpy, secrets\nrng = numpy.random.${make}\ndef run(item): return rng.random()`;
+    const { error = '' } = await call(job(code, { files, hasItems: true }), 1);
+    assert.match(error, seeded.includes(make) ? /^GeneratorError: .* in `rng`/ : /^$/, make);
+  }
+});
+
 test('an overflow fails its own shard, even if the code catches it', async () => {
   const { call } = await startExecutor(cache);
   const code = `import numpy as np

@@ -44,6 +44,41 @@ test('unseeded top-level generators follow the seed only in repeatable jobs', as
   assert.equal(await call(job(code, { isRepeatable: true, seed: 2 })), '40'.repeat(8));
 });
 
+test('a shard fails if other slots would draw its numbers too', async () => {
+  const outcomes = async (top, body, options = {}) => {
+    const files = { 'shared.py': 'import random\nrng = random.Random(1)' };
+    const run = await runtime.load(job(`import functools, os, random, shared\n${top}\ndef run(item):\n  ${body}`, { hasItems: true, files, ...options }));
+    return [0, 1].map((index) => /^=|GeneratorError/.exec(run(`${index}`, index, 1, index))?.[0]).join(' ');
+  };
+  const draw = 'return rng.random()';
+  const [passes, fails] = ['= =', 'GeneratorError GeneratorError'];
+  for (const [top, body, expected, options] of [
+    ['rng = random.Random(42)', draw, fails],
+    ['rng = random.Random(); rng.seed(42)', draw, fails],
+    ['rng = random.Random(random.random())', draw, fails],
+    ['rng = random.Random(os.getpid())', draw, fails],
+    ['', 'return shared.rng.random()', fails],
+    ['class Model:\n  def __init__(self): self.rng = random.Random(1)\nmodel = Model()', 'return model.rng.random()', fails],
+    ['rng = None', `global rng; rng = rng or random.Random(1); ${draw}`, '= GeneratorError'],
+    ['rng = random.Random() # repeatable', draw, fails, { isRepeatable: true }],
+    ['rng = random.Random()', draw, passes],
+    ['rng = random.Random(os.urandom(16))', draw, passes],
+    ['rng = random.SystemRandom()', draw, passes],
+    ['rng = None', `global rng; rng = rng or random.Random(); ${draw}`, passes],
+    ['rng = random.Random(42)', `rng.seed(item); ${draw}`, passes],
+    ['rng = random.Random(42)', `global rng; rng = random.Random(item); ${draw}`, passes],
+    ['rng = random.Random(42); table = [rng.random(), rng.random()]', 'return table[item]', passes],
+    ['random.seed(42)', 'return random.random()', passes],
+  ]) {
+    assert.equal(await outcomes(top, body, options), expected, `${top}: ${body}`);
+  }
+});
+
+test('each single run draws from a seeded global generator as a new process would', async () => {
+  const single = job('import random\nrng = random.Random(1)\ndef run(): return rng.random()', { isRepeatable: true });
+  assert.deepEqual([await call(single), await call(single)], [0.13436424411240122, 0.13436424411240122]);
+});
+
 test('files and sibling modules belong to their job', async () => {
   const code = 'import os, values\nfrom lib.deep import name\nopen("/data/made", "a").write("x")\n'
     + 'def run(): return [values.n, name, sorted(os.listdir("/data")), open("/data/made").read()]';

@@ -10,6 +10,7 @@ from types import GeneratorType, ModuleType
 from typing import Any, Protocol
 
 from . import adapter, command, doubts, imports, overflow, seeding, streams, values
+from .generators import GeneratorError, Generators
 from .job import Job, ShardHost, load_format
 from .parameters import ArgumentError, Inputs
 
@@ -37,11 +38,17 @@ class Program:
         self.wants_job = False
         self.yields_rows = False
         self.depends_on_seed = False
+        self.generators = Generators()
         #: The reply for every shard, if the top level has failed.
         self.failure: str | None = None
 
     def is_reusable(self, seed: int) -> bool:
-        return self.failure is None and (seed == self.seed or not self.depends_on_seed)
+        return self.failure is None and not self.generators.is_spent and (seed == self.seed or not self.depends_on_seed)
+
+    def follow_seed(self) -> None:
+        """Records that the entropy which the top level has drawn follows from the job's seed."""
+        self.depends_on_seed = True
+        self.generators.distrust_entropy()
 
     def enter(self) -> None:
         linecache.cache[adapter.FILE] = self.lines
@@ -94,13 +101,14 @@ class Interpreter:
         self.restart_clock()
         try:
             is_command = command.SETTINGS.exists()
-            with overflow.Guard():
+            with overflow.Guard(), program.generators.recording():
                 program.call = call = command.Command(source) if is_command else adapter.read_program(source, has_items)
             program.wants_job = call.wants_job
             program.depends_on_seed = seeding.has_drawn()
             if isinstance(program.call, adapter.Function):
                 function = program.call.function
                 program.yields_rows = any(map(inspect.isgeneratorfunction, (function, inspect.unwrap(function))))
+                program.generators.watch(function)
             else:
                 # A script has not run yet, and may configure a package through the environment before importing it.
                 source = source.partition('environ')[0]
@@ -125,13 +133,13 @@ class Interpreter:
             has_item = item is not None
             job = Job(self.host) if program.wants_job and 'job' not in inputs.arguments() else None
             value = values.load(item, self.file, self.content) if has_item else None
-            with overflow.Guard():
+            with overflow.Guard(), program.generators.shard(is_first=index == 0 and not has_item):
                 result = program.call(inputs, value, has_item, job)
                 has_rows = program.yields_rows and isinstance(result, GeneratorType)
                 text, note = (job or values).dump_rows(result) if has_rows else values.dump(result)
             return f'={note}\n{text}'
         except BaseException as error:
-            fails_everywhere = isinstance(error, ArgumentError) or adapter.lacks_module(error)
+            fails_everywhere = isinstance(error, ArgumentError | GeneratorError) or adapter.lacks_module(error)
             answer: str = adapter.explain(error, not fails_everywhere)
             return answer
         finally:

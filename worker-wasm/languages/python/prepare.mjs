@@ -1,7 +1,7 @@
 // Makes what executors start Python from: `node prepare.mjs FOLDER QUALITY MODULE…` writes FOLDER/python.pack. FOLDER
 // holds `node_modules`, `interpreter.wasm` and the compiled `numpy-loops`. Each MODULE is a file that the Python client
-// sends to devices. The pack has its bytecode, and those of the value format also join the modules of this
-// directory.
+// sends to devices. The pack has its bytecode, and those of the value format and of the check for state also
+// join the modules of this directory.
 //
 // A pack is compressed with Brotli. In it are eight digits, the length of a script; that script, which is the body of a
 // function; and the bytes that it is given.
@@ -16,6 +16,7 @@ const read = (name) => readPyodide(folder, name);
 const here = (name) => readFileSync(new URL(name, import.meta.url));
 const belowPackage = (path) => path.replaceAll('\\', '/').split('/cluster_client/').at(-1);
 const VALUE_FORMAT = /^_(codec|adapters|errors|origins)\b/;
+const STATE_CHECK = ['__init__', '_checksum', '_state', '_variables'].map((name) => `_common/${name}.py`);
 
 // The server has this copy built in.
 if (!here('pyodide-lock.json').equals(read('pyodide-lock.json'))) {
@@ -26,7 +27,8 @@ const modules = readdirSync(new URL('.', import.meta.url)).filter((name) => name
 const files = {
   ...pyodideFiles(folder, readFileSync(join(folder, 'interpreter.wasm'))),
   ...Object.fromEntries(['numpy-loops.wasm', 'numpy-loops-simd.wasm'].map((name) => [name, readFileSync(join(folder, name))])),
-  ...Object.fromEntries(clientModules.map((path) => [belowPackage(path), readFileSync(path)]).filter(([name]) => VALUE_FORMAT.test(name))),
+  ...Object.fromEntries(clientModules.map((path) => [belowPackage(path), readFileSync(path)])
+    .filter(([name]) => VALUE_FORMAT.test(name) || STATE_CHECK.includes(name))),
   ...Object.fromEntries(modules.map((name) => [name, here(name)])),
 };
 
@@ -92,7 +94,7 @@ const kept = Buffer.concat(stretches.map(([from, to]) => memory.subarray(from, t
 makeReproducible();
 const given = { ...programs, ...(await clientBytecode()), 'lock.json': lock, snapshot: kept, 'python_stdlib.zip': library };
 // They are in the snapshot, except for the checkpoint format, which is imported on demand.
-for (const name of modules) if (name !== 'checkpoints.py') delete given[name];
+for (const name of [...modules, ...STATE_CHECK]) if (name !== 'checkpoints.py') delete given[name];
 
 const parts = Object.entries(given).map(([name, bytes]) => [name, bytes.length]);
 const definitions = Object.entries({

@@ -246,7 +246,7 @@ function createRuntime(boot, variant, host) {
     entropy.source = job.isRepeatable ? seededByte : unseededByte;
     try {
       const program = interpreter.load(job);
-      if (job.isRepeatable && entropy.drawn > drawn) program.depends_on_seed = true;
+      if (job.isRepeatable && entropy.drawn > drawn) program.follow_seed();
     } finally {
       entropy.source = seededByte;
     }

@@ -36,8 +36,7 @@ async function startPython(files, options, ...hooks) {
   const pyodide = await loadPython(files, options, ...hooks);
   const folder = pyodide.runPython('import site; site.getsitepackages()[0]');
   pyodide.FS.mkdir(`${folder}/_cluster`);
-  pyodide.FS.mkdir(`${folder}/_cluster/_codec`);
-  pyodide.FS.mkdir(`${folder}/_cluster/_adapters`);
+  for (const name of ['_adapters', '_codec', '_common']) pyodide.FS.mkdir(`${folder}/_cluster/${name}`);
   for (const name of Object.keys(files)) {
     if (/\.pyc?$/.test(name)) pyodide.FS.writeFile(`${folder}/_cluster/${name}`, files[name]);
   }

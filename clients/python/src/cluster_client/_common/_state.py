@@ -59,6 +59,8 @@ class Watch:
         self.uncomparable: dict[str, str] = {}
         #: The random generators, each with its variable and a function that reads its state.
         self.generators: list[tuple[str, Callable[[], object]]] = []
+        #: Those generators themselves, in the same order.
+        self.generator_objects: list[Any] = []
         #: The names that the code uses, and the strings among its constants and globals.
         self.names: set[str] = set()
         self.strings: list[str] = []
@@ -145,6 +147,7 @@ class Watch:
             self._probe(name, lambda: [read()])
             if _generator_reader(value):
                 self.generators.append((name, read))
+                self.generator_objects.append(value)
         elif not (_is_own_class(kind) or _is(value, _CODE[1:]) or kind.__module__ == "logging"):
             self._visit_library_object(name, value)
         if _is_own_class(kind) and not _is(value, type):
