@@ -45,6 +45,7 @@ const MAX_INLINE_BYTES: usize = 16 << 10;
 const MAX_NAME_CHARS: usize = 120;
 /// More than a device can hold in memory.
 const MAX_PIPED_BYTES: u64 = 2 << 30;
+pub(crate) const R_ADVICE: &str = "run R through webR, as the manual shows in docs/RECIPES.md#r";
 /// Submission attempts. The server may evict uploaded files between two attempts to free space.
 const MAX_ATTEMPTS: usize = 3;
 
@@ -383,6 +384,7 @@ fn language_of(path: &str) -> Result<Option<Language>, Failure> {
         Some("c" | "cc" | "cpp" | "go" | "rs" | "zig") => {
             "compile it to a .wasm file for WASI preview 1 first"
         }
+        Some("r") => R_ADVICE,
         Some(_) | None => return Ok(None),
     };
     Err(Failure::usage(format!(

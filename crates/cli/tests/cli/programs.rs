@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 pub(crate) const JOB: &str = "0b1e7c52-6f0a-4d3b-9a41-2c5d8e7f9013";
 const DATASET: &str = "000102030405060708090a0b0c0d0e0f";
 
-fn command(directory: &Path, args: &[&str]) -> Command {
+pub(crate) fn command(directory: &Path, args: &[&str]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_cluster"));
     command
         .args(args)

@@ -5,7 +5,7 @@ use std::process::Command;
 
 use serde_json::json;
 
-use crate::programs::{JOB, cluster, common_routes, job, stderr};
+use crate::programs::{JOB, cluster, command, common_routes, job, stderr};
 use crate::routes::{Reply, Routes};
 
 /// Mocks a finished job with a sum, and one line in its log.
@@ -122,5 +122,71 @@ fn setting_that_devices_would_misread_is_refused() {
             .unwrap();
         assert_eq!(output.status.code(), Some(2), "{output:?}");
         assert!(stderr(&output).contains(message), "{output:?}");
+    }
+}
+
+#[test]
+fn other_major_version_of_a_used_package_is_refused() {
+    let server = Routes::new(|request| match request.line.as_str() {
+        "get /api/packages" => {
+            let offer = |name| json!({"name": name, "version": "3.0", "imports": [name]});
+            let packages = ["acme_frames", "acme_plots", "acme_arrays"].map(offer);
+            Reply::Json(200, json!({"packages": packages}).to_string())
+        }
+        _ => common_routes(request),
+    });
+    let (directory, site) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    for (name, version, requirement) in [
+        ("acme_frames", "2.3", "acme-arrays"),
+        ("acme_plots", "3.1", "acme-frames>=1"),
+        ("acme_arrays", "3.9", "acme-frames; extra == 'tables'"),
+    ] {
+        let info = site.path().join(format!("{name}-{version}.dist-info"));
+        fs::create_dir(&info).unwrap();
+        let metadata = format!("Name: {name}\nVersion: {version}\nRequires-Dist: {requirement}\n");
+        fs::write(info.join("METADATA"), metadata).unwrap();
+        fs::write(info.join("WHEEL"), "Root-Is-Purelib: false\n").unwrap();
+    }
+    fs::write(directory.path().join("json.py"), "raise SystemExit").unwrap();
+    for (module, flag, is_refused) in [
+        ("acme_frames", "--detach", true),
+        ("acme_plots", "--detach", true),
+        ("acme_arrays", "--detach", false),
+        ("acme_frames", "--package=acme-frames>=2", true),
+        ("acme_frames", "--package=acme-frames==3.0", false),
+    ] {
+        fs::write(directory.path().join("f.py"), format!("import {module}")).unwrap();
+        let mut args = vec!["run", "f.py", "--detach", flag];
+        args.dedup();
+        args.extend(["--host", &server.host, "--client-token", "key"]);
+        let mut run = command(directory.path(), &args);
+        run.env("PATH", std::env::var_os("PATH").unwrap());
+        let output = run.env("PYTHONPATH", site.path()).output().unwrap();
+        let messages = stderr(&output);
+        assert_eq!(output.status.success(), !is_refused, "{module}: {messages}");
+        for text in [
+            "acme-frames is 2.3 on this machine and 3.0 on devices, and",
+            "-m pip install acme-frames==3.0`",
+        ] {
+            assert_eq!(messages.contains(text), is_refused, "{messages}");
+        }
+    }
+}
+
+#[test]
+fn r_program_is_refused_with_its_recipe() {
+    let (server, directory) = (summing(""), tempfile::tempdir().unwrap());
+    fs::write(directory.path().join("boot.R"), "x <- c(1, 2)").unwrap();
+    for line in [
+        "run boot.R",
+        "map boot.R --grid n=1..2",
+        "map boot.R {} ::: 1",
+        "map Rscript boot.R {} ::: 1",
+    ] {
+        let mut args = Vec::from_iter(line.split(' '));
+        args.splice(1..1, ["--host", &server.host, "--client-token", "key"]);
+        let output = command(directory.path(), &args).output().unwrap();
+        assert_eq!(output.status.code(), Some(2), "{line}");
+        assert!(stderr(&output).contains("docs/RECIPES.md#r"), "{line}");
     }
 }

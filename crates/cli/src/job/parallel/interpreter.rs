@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use super::template::Template;
+use crate::job::program::R_ADVICE;
 use crate::terminal::failure::Failure;
 use crate::terminal::output;
 
@@ -65,6 +66,8 @@ pub(super) fn take_program(template: &mut Template) -> Result<String, Failure> {
         )
     } else if is_script(&first) || has_extension(&first, &["wasm"]) {
         return Ok(first);
+    } else if ["R", "Rscript"].contains(&first.as_str()) || has_extension(&first, &["r"]) {
+        format!("Devices cannot run {first}; {R_ADVICE}")
     } else {
         format!(
             "Devices cannot run {first}. Name a .py, .js or .ts script, or a .wasm build of the program for WASI preview 1"

@@ -4,6 +4,7 @@ mod caller;
 mod imports;
 mod pip;
 mod script_metadata;
+mod versions;
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -58,18 +59,21 @@ impl Program {
         let own = own.filter(|it| it.extension().is_some_and(|end| end == "whl"));
         let own = own.filter_map(|it| it.file_name()?.to_str()?.split('-').next());
         let available = own.chain(offered.iter().map(|it| &*it.name));
+        let imported = offered
+            .iter()
+            .filter(|it| it.imports.iter().any(|name| modules.contains(name)));
+        let imported = Vec::from_iter(imported.map(|it| it.name.clone()));
+        let named = self.request.packages.iter().filter(|it| is_name(it));
+        let used = Vec::from_iter(named.chain(&declared).chain(&imported).cloned());
         let resolved = pip::resolve(declared, &available.map(pip::name_in).collect())?;
+        versions::OnDevices::new(&offered, &resolved.wheels, &args.package).check(&used)?;
         for wheel in &resolved.wheels {
             let hash = self.named_file(wheel)?;
             self.request.packages.push(hash);
         }
         self.downloads = resolved.directory;
         self.request.packages.extend(resolved.requirements);
-
-        let imported = offered
-            .into_iter()
-            .filter(|it| it.imports.iter().any(|name| modules.contains(name)));
-        self.request.packages.extend(imported.map(|it| it.name));
+        self.request.packages.extend(imported);
         Ok(())
     }
 
