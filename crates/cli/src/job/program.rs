@@ -10,6 +10,7 @@ mod python;
 mod reducer;
 mod redundancy;
 mod reuse;
+mod shared_generator;
 mod time_zone;
 mod typed_paths;
 mod unread_args;
@@ -121,6 +122,8 @@ pub(crate) struct Program {
     packs: packs::Packs,
     keys: KeySearch,
     script_directory: Option<String>,
+    /// The variable of a seeded generator that a JavaScript module keeps between shards.
+    shared_generator: Option<String>,
     /// The directory of a JavaScript program that may look for files.
     pub(crate) lookup_directory: Option<PathBuf>,
     pub(crate) project: Option<Project>,
@@ -163,6 +166,7 @@ impl Program {
             packs: packs::Packs::default(),
             keys: KeySearch::new(server.client_token.as_deref()),
             script_directory: args.script_directory.clone(),
+            shared_generator: None,
             lookup_directory: None,
             project: None,
         };
@@ -229,6 +233,9 @@ impl Program {
         let code = text_file::read(path, decode).map_err(|error| {
             Failure::message(format!("Cannot read the program '{path}': {error}"))
         })?;
+        if !is_python && self.script_directory.is_none() {
+            self.shared_generator = shared_generator::in_module(&code);
+        }
         let code = self.bundled(path, code)?;
         if !is_python && (self.project.is_some() || super::project::loads_files(&code)) {
             self.lookup_directory = Path::new(path).parent().map(Path::to_owned);

@@ -190,3 +190,15 @@ fn r_program_is_refused_with_its_recipe() {
         assert!(stderr(&output).contains("docs/RECIPES.md#r"), "{line}");
     }
 }
+
+#[test]
+fn seeded_generator_at_the_top_of_a_module_may_run_only_once() {
+    let (server, directory) = (summing(""), tempfile::tempdir().unwrap());
+    let code = "const rng = mulberry32(42);\nexport default () => rng();\n";
+    fs::write(directory.path().join("f.js"), code).unwrap();
+    let run = |line: &str| cluster(&server, directory.path(), &Vec::from_iter(line.split(' ')));
+    for line in ["run f.js --units 9", "map f.js --grid n=1..9"] {
+        assert!(stderr(&run(line)).contains("generator in `rng`"), "{line}");
+    }
+    assert!(run("run f.js --detach").status.success());
+}

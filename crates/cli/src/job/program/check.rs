@@ -1,4 +1,4 @@
-//! The server's checks of a submission, made before anything is uploaded or tried.
+//! The checks of a submission that are made before anything is uploaded or tried.
 
 use http_api::validation::{JobLimits, ProgramRequest};
 use http_api::{RunRequest, UploadLimits, size_remedy};
@@ -16,12 +16,26 @@ use crate::terminal::output;
 const ANY_DATASET: &str = "00000000000000000000000000000000";
 
 impl Program {
-    /// Fails if the server is certain to reject the job. `has_items` is set for a job over a dataset.
+    /// Fails if the server is certain to reject the job, or its shards would repeat their random numbers.
+    /// `has_items` is set for a job over a dataset.
     pub(crate) fn check(&self, limits: &UploadLimits, has_items: bool) -> Result<(), Failure> {
+        self.check_generator(has_items)?;
         self.check_source_size(limits)?;
         let paths = self.files.values().map(|(path, _)| path.as_path());
         limits::check_program_files(limits, &Vec::from_iter(paths))?;
         self.check_request(limits, has_items)
+    }
+
+    fn check_generator(&self, has_items: bool) -> Result<(), Failure> {
+        match &self.shared_generator {
+            Some(name) if has_items || self.request.units.is_some() => {
+                Err(Failure::usage(format!(
+                    "The program draws from the random generator in `{name}`, of which each slot has a copy, so the \
+                 numbers would repeat; use Math.random, or seed it inside the function from job.seed and job.index"
+                )))
+            }
+            _ => Ok(()),
+        }
     }
 
     /// The stored source is a temporary file, whose path would tell the user nothing.
