@@ -180,6 +180,12 @@ impl<'r> Installation<'r> {
     fn find_proxy(&mut self) -> Result<Option<Found>> {
         let found = proxy::find(&self.wanted())?;
         if let Some(found) = &found {
+            ensure!(
+                !found.is_unencrypted || self.options.allows_plain_http,
+                "{0} has no HTTPS, so others could read keys, jobs and results. Get a certificate, such as by `certbot \
+                 --nginx -d {0}`, and run this again; or add --allow-plain-http to publish it anyway",
+                self.options.domain
+            );
             self.report
                 .done("web server", format!("found {}", found.name));
         }

@@ -124,7 +124,7 @@ fn carry_out(
     }
     let mut changes = undo_journal(options, action);
     let done = match name {
-        "uninstall" => remove::uninstall(options, action.yes, &mut changes, &mut report),
+        "uninstall" => remove::uninstall(options, action.delete_data, &mut changes, &mut report),
         _ => remove::rollback(options, &mut changes, &mut report),
     };
     match done {

@@ -91,6 +91,9 @@ struct SavedOptions {
     /// Sets up fail2ban to ban addresses that guess client keys; do not use behind a CDN [default: 0]
     #[arg(long, value_name = "0|1", value_parser = zero_or_one())]
     install_fail2ban: Option<bool>,
+    /// Publishes the cluster on a site without HTTPS, where others can read keys, jobs and results [default: 0]
+    #[arg(long, value_name = "0|1", num_args = 0..=1, default_missing_value = "1", value_parser = zero_or_one())]
+    allow_plain_http: Option<bool>,
 }
 
 /// Options that apply to this run only.
@@ -111,7 +114,7 @@ pub(crate) struct Action {
     /// Lists the changes without making them
     #[arg(long)]
     pub dry_run: bool,
-    /// Skips confirmations; with --uninstall it also deletes jobs and keys
+    /// Skips confirmations
     #[arg(long, short)]
     pub yes: bool,
     /// Prints the report as JSON
@@ -120,6 +123,9 @@ pub(crate) struct Action {
     /// Removes the installation
     #[arg(long, conflicts_with = "rollback")]
     pub uninstall: bool,
+    /// With --uninstall: also deletes all jobs, results and keys, and the system user
+    #[arg(long, requires = "uninstall")]
+    pub delete_data: bool,
     /// Rolls back to the previous version
     #[arg(long)]
     pub rollback: bool,
@@ -169,6 +175,7 @@ pub(crate) struct Options {
     pub ufw: Option<bool>,
     /// `None` leaves fail2ban unchanged.
     pub fail2ban: Option<bool>,
+    pub allows_plain_http: bool,
     /// The options to save, as JSON.
     pub remembered: String,
 }
@@ -257,6 +264,7 @@ impl SavedOptions {
             nginx_site_conf: self.nginx_site_conf,
             ufw: self.enable_ufw,
             fail2ban: self.install_fail2ban,
+            allows_plain_http: self.allow_plain_http == Some(true),
             remembered,
         })
     }

@@ -105,6 +105,8 @@ pub struct Found {
     pub upstream: SocketAddr,
     /// `TRUST_PROXY` of the server: 1, or the network of the proxy's container.
     pub trust_proxy: String,
+    /// Whether other machines would reach the site over plain HTTP.
+    pub is_unencrypted: bool,
 }
 
 /// The result of [`install`].
@@ -184,6 +186,7 @@ pub fn find(wanted: &Wanted) -> Result<Option<Found>> {
         name: format!("{}, {}", proxy.version()?, plan.file.display()),
         upstream,
         trust_proxy: proxy.proxy_location().trust(),
+        is_unencrypted: !plan.is_tls && !is_this_machine(&wanted.domain),
     }))
 }
 
@@ -245,10 +248,10 @@ pub fn install(wanted: &Wanted, found: &Found, changes: &mut Changes) -> Result<
             plan.other_names.join(", ")
         ));
     }
-    if !plan.is_tls && !is_this_machine(&wanted.domain) {
+    if found.is_unencrypted {
         notes.push(format!(
-            "{0} has no HTTPS, without which browsers run no jobs: get a certificate, such as by `certbot --nginx -d \
-             {0}`, then run this again",
+            "{} has no HTTPS, so others can read its traffic, and the command and the clients send a key to it only \
+             with CLUSTER_ALLOW_PLAIN_HTTP=1",
             wanted.domain
         ));
     }
@@ -266,7 +269,7 @@ pub fn install(wanted: &Wanted, found: &Found, changes: &mut Changes) -> Result<
     })
 }
 
-/// Whether a name always means the local machine, so that browsers trust it without TLS.
+/// Whether a name always means the local machine, so that it needs no TLS.
 fn is_this_machine(domain: &str) -> bool {
     domain == "localhost" || domain.ends_with(".localhost")
 }

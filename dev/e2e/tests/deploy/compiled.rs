@@ -35,7 +35,9 @@ fn clean_debian_builds_from_a_clone() -> Result<()> {
     ))?;
     assert_eq!(built, "builder\n");
 
-    let removed = vps.machine.run(&script, &["--uninstall", "--yes"])?;
+    let removed = vps
+        .machine
+        .run(&script, &["--uninstall", "--delete-data"])?;
     ensure!(removed.is_ok, "{removed:?}");
     ensure!(!vps.machine.run("systemctl", &["is-active", SERVICE])?.is_ok);
     Ok(())

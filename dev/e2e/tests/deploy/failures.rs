@@ -117,6 +117,25 @@ fn failed_step_leaves_the_machine_unchanged() -> Result<()> {
     vps.install(&[]).map(|_| ())
 }
 
+#[test]
+#[ignore = "slow; `cargo xtask deploy-matrix` runs it"]
+fn site_without_https_is_published_only_on_request() -> Result<()> {
+    let vps = Vps::with_nginx()?;
+    let before = vps.traces()?;
+    // nginx serves any name from its only site.
+    let usual = ["--domain", "shop.test", "--binary", vps.binary()];
+    let refused = vps.deploy(&usual)?;
+    assert_eq!(refused["ok"], false, "{refused:#}");
+    assert!(
+        refused.to_string().contains("--allow-plain-http"),
+        "{refused:#}"
+    );
+    assert_eq!(vps.traces()?, before);
+    let allowed = vps.deploy(&[&usual[..], &["--allow-plain-http", "--dry-run"]].concat())?;
+    assert_eq!(allowed["ok"], true, "{allowed:#}");
+    Ok(())
+}
+
 fn check(report: &Value, failure: &Failure) -> Result<()> {
     let (step, text) = failure.expected;
     let steps = report["steps"].as_array().unwrap();

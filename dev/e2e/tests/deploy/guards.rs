@@ -37,7 +37,7 @@ fn fail2ban_bans_key_guessing() -> Result<()> {
         );
         std::thread::sleep(Duration::from_millis(200));
     }
-    let removed = vps.deploy(&["--uninstall", "--yes"])?;
+    let removed = vps.deploy(&["--uninstall", "--delete-data"])?;
     ensure!(removed["ok"] == true, "{removed:#}");
     let jail = vps.machine.run("fail2ban-client", &["status", SERVICE])?;
     ensure!(!jail.is_ok, "{jail:?}");
@@ -85,7 +85,7 @@ fn ufw_keeps_ssh_access_and_existing_rules() -> Result<()> {
     // A second run adds no rules, and uninstalling removes those that were added.
     vps.install(&["--rotate-client-key", "0"])?;
     assert_eq!(rules()?, found);
-    vps.deploy(&["--uninstall", "--yes"])?;
+    vps.deploy(&["--uninstall", "--delete-data"])?;
     assert_eq!(added()?, before);
     ensure!(rules()?.contains("inactive"));
     Ok(())

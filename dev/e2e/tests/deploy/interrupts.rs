@@ -57,12 +57,12 @@ fn ctrl_c_reverts_uninstall_until_point_of_no_return() -> Result<()> {
     let (installed, job) = (vps.lasting_traces()?, vps.api()?.add(2, 3)?);
 
     interrupt_before(&vps, SYSTEMCTL, &format!("disable {SERVICE} --now"))?;
-    check_rolled_back(&vps.deploy(&["--uninstall", "--yes"])?);
+    check_rolled_back(&vps.deploy(&["--uninstall", "--delete-data"])?);
     assert_eq!(vps.lasting_traces()?, installed);
     assert_eq!(vps.api()?.job(&job)?["status"], "queued");
 
     interrupt_before(&vps, "/usr/sbin/userdel", "cluster")?;
-    let report = vps.deploy(&["--uninstall", "--yes"])?;
+    let report = vps.deploy(&["--uninstall", "--delete-data"])?;
     ensure!(report["ok"] == true, "{report:#}");
     assert_eq!(vps.traces()?, clean);
     Ok(())

@@ -65,12 +65,19 @@ async fn install_rotate_upgrade_rollback_and_uninstall() -> Result<()> {
     browser.close().await?;
 
     // Uninstalling from an unrelated directory is rejected.
-    let wrong = vps.deploy(&["--uninstall", "--yes", "--app-dir", "/srv/shop"])?;
+    let wrong = vps.deploy(&["--uninstall", "--delete-data", "--app-dir", "/srv/shop"])?;
     assert_eq!(wrong["ok"], false, "{wrong:#}");
     vps.check_site()?;
 
+    // Skipping the question deletes no data.
+    let kept = vps.deploy(&["--uninstall", "--yes", "--dry-run"])?;
+    assert!(
+        kept.to_string().contains("jobs and secrets are still in"),
+        "{kept:#}"
+    );
+
     // Uninstalling leaves nothing behind.
-    let removed = vps.deploy(&["--uninstall", "--yes"])?;
+    let removed = vps.deploy(&["--uninstall", "--delete-data"])?;
     assert_eq!(removed["ok"], true, "{removed:#}");
     vps.check_site()?;
     assert_eq!(vps.traces()?, before);

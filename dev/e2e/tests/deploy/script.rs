@@ -39,7 +39,7 @@ fn setup_script_reports_missing_tools_or_uses_a_binary() -> Result<()> {
 
     // Once the server is installed, the script shows its full help.
     ensure!(run(&["--help"])?.stdout.contains("--uninstall"));
-    let removed = run(&["--uninstall", "--yes"])?;
+    let removed = run(&["--uninstall", "--delete-data"])?;
     ensure!(removed.is_ok, "{removed:?}");
     ensure!(!vps.machine.file(APP_DIR).exists());
     Ok(())
