@@ -195,9 +195,19 @@ impl Dispatch {
         let _ = self.mailbox.send(Message::DropEvents(job)).await;
     }
 
-    /// Reports that the storage quota for results is reached, or no longer is.
-    pub(crate) async fn set_quota_exceeded(&self, exceeded: scheduler::QuotaExceeded) {
-        let _ = self.mailbox.send(Message::ResultsFull(exceeded)).await;
+    /// Reports that the storage quota for results is reached, or no longer is, and whether the disk is the cause.
+    pub(crate) async fn set_quota_exceeded(
+        &self,
+        exceeded: scheduler::QuotaExceeded,
+        is_disk_full: bool,
+    ) {
+        let _ = self
+            .mailbox
+            .send(Message::ResultsFull {
+                exceeded,
+                is_disk_full,
+            })
+            .await;
     }
 
     /// Whether the database rejects all writes for some job, including its failure.

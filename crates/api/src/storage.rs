@@ -51,7 +51,7 @@ impl StorageMetrics {
         match self.full {
             Some(StorageLimit::Quota) => Some(("the server's storage is full", FREE_QUOTA)),
             Some(StorageLimit::Disk) => Some((
-                "the server's storage is full, because its disk has only 1 GiB or less free",
+                "the server's storage is full, because its disk has little more than the 1 GiB free that it leaves unused",
                 "delete jobs that are no longer needed, or free other space on that disk",
             )),
             None => {

@@ -222,7 +222,13 @@ impl Dispatcher {
                 }
             }
             Message::DismissAll => self.effects.dismiss_all(),
-            Message::ResultsFull(exceeded) => self.step(Event::ResultsFull(exceeded)).await,
+            Message::ResultsFull {
+                exceeded,
+                is_disk_full,
+            } => {
+                self.effects.is_disk_full = is_disk_full;
+                self.step(Event::ResultsFull(exceeded)).await
+            }
         }
     }
 
@@ -315,6 +321,7 @@ impl Dispatcher {
                 .condition(job, &view.progress, &self.scheduler)?,
             view,
             has_workers: self.effects.has_workers(),
+            is_disk_full: self.effects.is_disk_full,
             workers: self.effects.contributors(job, &self.scheduler),
             done_shards: self.effects.done_shards(job),
             time_left_ms: self.effects.time_left_ms(job),

@@ -84,6 +84,8 @@ pub(super) struct EffectRunner {
     scripts: time_left::ScriptEstimates,
     /// Workers connected to other nodes.
     workers_elsewhere: u64,
+    /// Whether jobs that wait for storage do so because of the disk.
+    pub(super) is_disk_full: bool,
 }
 
 impl EffectRunner {
@@ -103,6 +105,7 @@ impl EffectRunner {
             checkpoints: CheckpointIndex::default(),
             scripts: time_left::ScriptEstimates::new(),
             workers_elsewhere: 0,
+            is_disk_full: false,
             parts,
         }
     }

@@ -71,7 +71,10 @@ pub(super) enum Message<D> {
     },
     Leave,
     DismissAll,
-    ResultsFull(scheduler::QuotaExceeded),
+    ResultsFull {
+        exceeded: scheduler::QuotaExceeded,
+        is_disk_full: bool,
+    },
 }
 
 /// An unfinished job in the scheduler.
@@ -84,6 +87,7 @@ pub(crate) struct LiveJob {
     pub condition: http_api::JobCondition,
     /// At least one worker is connected, to any node.
     pub has_workers: bool,
+    pub(super) is_disk_full: bool,
     /// Number of contributing workers; `None` if not counted.
     pub workers: Option<u64>,
     /// Completed shards plus the fractions of running ones, once any has reported progress.
@@ -108,7 +112,13 @@ impl LiveJob {
     /// Returns the reason why the job is blocked, in words.
     pub(crate) fn waiting(&self) -> Option<String> {
         let (view, access) = (&self.view, self.spec.access());
-        job_status::waiting_for(&view.progress, Some(view), access, self.has_workers)
+        job_status::waiting_for(
+            &view.progress,
+            Some(view),
+            access,
+            self.has_workers,
+            self.is_disk_full,
+        )
     }
 
     /// Returns the number of devices that are loading the job, if that is all it waits for.

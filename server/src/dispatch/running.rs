@@ -42,6 +42,7 @@ pub(super) struct Surroundings<'a> {
     pub(super) keys: &'a ClientKeys,
     /// At least one worker is connected, to any node.
     pub(super) has_workers: bool,
+    pub(super) is_disk_full: bool,
     pub(super) now: Millis,
 }
 

@@ -139,6 +139,7 @@ impl Stats {
         let report = self.jobs.report(
             running,
             live.around.has_workers,
+            live.around.is_disk_full,
             holder,
             condition,
             is_removed,

@@ -11,11 +11,12 @@ const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Tells the dispatcher whenever the storage quota is reached or freed, so that jobs wait or resume.
 pub(crate) async fn watch(app: App) {
-    let mut reported = QuotaExceeded::NOBODY;
+    let mut reported = (QuotaExceeded::NOBODY, false);
     loop {
-        match app.storage.exceeded_quota(&*app.client_keys).await {
-            Ok(lack) if lack != reported => {
-                let is_disk_full = app.storage.metrics().full == Some(http_api::StorageLimit::Disk);
+        let exceeded = app.storage.exceeded_quota(&*app.client_keys).await;
+        let is_disk_full = app.storage.metrics().full == Some(http_api::StorageLimit::Disk);
+        match exceeded {
+            Ok(lack) if lack != reported.0 || is_disk_full != reported.1 => {
                 if lack != QuotaExceeded::NOBODY && is_disk_full {
                     tracing::warn!(
                         "the disk of DATA_DIR is nearly full; jobs that store results wait until space is freed"
@@ -29,8 +30,10 @@ pub(crate) async fn watch(app: App) {
                         "a key has reached its share of the storage quota; its jobs that store results wait until space is freed"
                     );
                 }
-                app.dispatch.set_quota_exceeded(lack.clone()).await;
-                reported = lack;
+                app.dispatch
+                    .set_quota_exceeded(lack.clone(), is_disk_full)
+                    .await;
+                reported = (lack, is_disk_full);
             }
             Ok(_) => {}
             Err(error) => tracing::debug!(%error, "cannot read the size of stored results"),

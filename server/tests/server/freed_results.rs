@@ -225,3 +225,28 @@ async fn cancelled_job_delivers_its_finished_results() {
     assert_eq!(first_line(&followed)["seq"], 2);
     assert!(!followed.text.contains("abandoned"), "{}", followed.text);
 }
+
+#[cfg(target_os = "linux")]
+mod root {
+    use super::*;
+
+    #[tokio::test]
+    async fn job_whose_result_does_not_fit_on_the_disk_names_the_disk() {
+        let directory = tempfile::tempdir().unwrap();
+        // The reserve of 1 GiB, the database, one file, and more than the margin that counts as full.
+        let _disk = testkit::SmallDisk::mount(directory.path(), "size=1032m,mode=700").unwrap();
+        let server = TestServer::on(directory, &[("STORAGE_MAX_BYTES", "5gb")]).await;
+        let mut worker = server.worker().await;
+        let token = worker.welcome().token.clone();
+        let (id, _assigned, _response) = calls(&server, &mut worker, "").await;
+        assert_eq!(upload(&server, &token, &id, 0).await.status, 200);
+        upload(&server, &token, &id, 1).await.error(503);
+        let waiting = loop {
+            match server.client.job(&id).await["waiting"].as_str() {
+                Some(text) if text.starts_with("storage") => break text.to_owned(),
+                Some(_) | None => tokio::time::sleep(Duration::from_millis(50)).await,
+            }
+        };
+        assert!(waiting.contains("disk is nearly full"), "{waiting}");
+    }
+}

@@ -24,6 +24,15 @@ const MAX_IDLE_POLLS: u32 = 10;
 /// The longest wait for space, chosen to be below the usual timeouts of proxies.
 const MAX_WAIT: Duration = Duration::from_secs(30);
 
+/// The jobs that wait for space for a result file.
+#[derive(Debug, Default)]
+pub(super) struct Blocked {
+    /// The API keys that own them.
+    pub(super) keys: Vec<Arc<str>>,
+    /// Whether the disk has no space for one of the files, whatever the quota.
+    pub(super) is_by_disk: bool,
+}
+
 impl BlobStore {
     /// Reserves `bytes` for a result file of `job`. Returns `None` if the space is not free yet.
     ///
@@ -59,21 +68,22 @@ impl BlobStore {
         Ok(None)
     }
 
-    /// Returns the API keys that own an unfinished job with a result file that still does not fit into the storage
-    /// quota. Jobs that have ended, or whose file now fits, are removed from the list of blocked jobs.
-    pub(super) async fn keys_of_blocked_jobs(
-        self: &Arc<Self>,
-    ) -> Result<Vec<Arc<str>>, StoreError> {
+    /// Finds the unfinished jobs with a result file that still does not fit. Jobs that have ended, or whose file now
+    /// fits, are removed from the list of blocked jobs.
+    pub(super) async fn blocked_jobs(self: &Arc<Self>) -> Result<Blocked, StoreError> {
         let blocked = self.results.blocked_jobs().clone();
-        let mut keys = Vec::new();
+        let mut still = Blocked::default();
         for (job, (bytes, account)) in blocked {
             let stored = self.store.job(job).await?;
             let mut trial = Reservation::new(Arc::clone(self), account);
             match stored.filter(|stored| stored.outcome.is_none()) {
-                Some(stored) if trial.grow(bytes).await.is_err() => keys.push(stored.owner.into()),
+                Some(stored) if trial.grow(bytes).await.is_err() => {
+                    still.keys.push(stored.owner.into());
+                    still.is_by_disk |= self.budget.disk.check(bytes).is_err();
+                }
                 Some(_) | None => drop(self.results.blocked_jobs().remove(&job)),
             }
         }
-        Ok(keys)
+        Ok(still)
     }
 }

@@ -6,6 +6,7 @@ use http_api::{StorageLimit, StorageMetrics};
 use quota::Claim;
 use scheduler::{Owner, QuotaExceeded};
 
+use super::backpressure::Blocked;
 use super::budget::{Exhausted, Measurement};
 use super::error::BlobError;
 use super::handle::BlobStore;
@@ -72,8 +73,8 @@ impl BlobStore {
             let mut full = self
                 .results
                 .over_quota(&database, |owner| keys.claim(owner));
-            let blocked = self.keys_of_blocked_jobs().await?;
-            full.extend(blocked.iter().cloned());
+            let blocked = self.blocked_jobs().await?;
+            full.extend(blocked.keys.iter().cloned());
             let owners = full.iter().map(|key| Owner::named(key)).collect();
             let lack = match database.free {
                 Some(_) => QuotaExceeded::For(owners),
@@ -102,15 +103,16 @@ impl BlobStore {
         (self.budget.max / MARGIN_PART).clamp(MIN_MARGIN_BYTES, MAX_MARGIN_BYTES)
     }
 
-    /// `blocked` are the keys with a job that waits for space, which may need more than the margin.
+    /// A `blocked` job may need more than the margin.
     fn metrics_of(
         &self,
         database: &Measurement,
-        blocked: &[Arc<str>],
+        blocked: &Blocked,
         keys: &dyn Keys,
     ) -> StorageMetrics {
         let (max, margin) = (self.budget.max, self.margin());
-        let full = if self.check_disk(margin).is_err() {
+        let (is_by_disk, blocked) = (blocked.is_by_disk, &blocked.keys);
+        let full = if self.check_disk(margin).is_err() || is_by_disk {
             Some(StorageLimit::Disk)
         } else {
             let is_sole_key_blocked = blocked.iter().any(|it| !keys.claim(it).is_contended);

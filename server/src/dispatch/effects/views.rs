@@ -64,6 +64,7 @@ impl EffectRunner {
             scheduler,
             keys,
             has_workers: self.has_workers(),
+            is_disk_full: self.is_disk_full,
             now: self.parts.clock.mono(),
         }
     }

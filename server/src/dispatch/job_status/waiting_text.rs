@@ -12,7 +12,10 @@ use super::Blocker;
 const STUCK: &str = "the server's database, which rejects all writes for this job";
 
 /// Blocked reason of a job whose results exceed the storage quota.
-const FULL: &str = "storage space for more results; delete jobs, files or datasets that you do not need, or ask the operator to raise STORAGE_MAX_BYTES or to free disk space; `cluster doctor` says which is short";
+const FULL: &str = "storage space for more results; delete jobs, files or datasets that you do not need, or ask the operator to raise STORAGE_MAX_BYTES";
+
+/// Blocked reason of a job whose results or other writes do not fit on the disk.
+const DISK_FULL: &str = "storage space for more results: the server's disk is nearly full, and the server always leaves 1 GiB of it unused; free space on that disk, for example by deleting finished jobs";
 
 /// Blocked reasons of a job that no connected device will run, each with its remedy.
 const REFUSED: &str = "a worker that does not refuse the job; connect another device, or cancel the job and check whether it runs out of memory";
@@ -28,6 +31,7 @@ pub(crate) fn waiting_for(
     view: Option<&JobView>,
     access: &Access,
     has_workers: bool,
+    is_disk_full: bool,
 ) -> Option<String> {
     let blocker = Blocker::of(progress, has_workers)?;
     let group = access.needed_group().map(|it| it.as_str());
@@ -36,6 +40,9 @@ pub(crate) fn waiting_for(
         Blocker::Withheld => "devices to bring back their work".to_owned(),
         Blocker::Loading(count) => {
             format!("{} to load the runtime, packages and files", devices(count))
+        }
+        Blocker::Scheduler(BlockedReason::StorageQuota | BlockedReason::Store) if is_disk_full => {
+            DISK_FULL.to_owned()
         }
         Blocker::Scheduler(reason) => of_scheduler(reason, view, group.unwrap_or_default()),
     };

@@ -126,6 +126,7 @@ impl JobStats {
         &self,
         running: impl Iterator<Item = (JobId, Brief, JobProgress)>,
         has_workers: bool,
+        is_disk_full: bool,
         holder: impl Fn(JobId) -> Option<&'a WorkerId>,
         condition: impl Fn(JobId, &JobProgress) -> Option<JobCondition>,
         is_removed: impl Fn(&str) -> bool,
@@ -151,7 +152,7 @@ impl JobStats {
             let assigned = whole(brief.plan).and_then(|()| holder(job));
             JobMetrics {
                 condition: condition(job, &progress).unwrap_or_default(),
-                ..brief.line(job, &progress, has_workers, assigned.cloned())
+                ..brief.line(job, &progress, has_workers, is_disk_full, assigned.cloned())
             }
         });
         let ended = self.ended.iter().map(|ended| {
@@ -189,6 +190,7 @@ impl Brief {
         job: JobId,
         progress: &JobProgress,
         has_workers: bool,
+        is_disk_full: bool,
         assigned: Option<WorkerId>,
     ) -> JobMetrics {
         let (status, control_state) = job_status::of_running(self.plan, progress, has_workers);
@@ -204,7 +206,13 @@ impl Brief {
             created_at: IsoTime(self.created_at),
             updated_at: IsoTime(self.updated_at),
             condition: Default::default(),
-            waiting: job_status::waiting_for(progress, None, &self.access, has_workers),
+            waiting: job_status::waiting_for(
+                progress,
+                None,
+                &self.access,
+                has_workers,
+                is_disk_full,
+            ),
             time_left_ms: self
                 .time_left_ms
                 .filter(|_| job_status::can_advance(progress, has_workers)),
@@ -353,7 +361,14 @@ mod tests {
             (job(1), brief(sharded(10), 1), paused),
             (job(2), brief(Plan::Single, 2), progress(1, 0, 0)),
         ];
-        let report = stats.report(running.into_iter(), true, |_| None, |_, _| None, |_| false);
+        let report = stats.report(
+            running.into_iter(),
+            true,
+            false,
+            |_| None,
+            |_, _| None,
+            |_| false,
+        );
         let counters = JobCounters {
             total_jobs: 11 + 117,
             visible_jobs: 11,
@@ -381,7 +396,7 @@ mod tests {
         let running = (0..all).filter(|number| number % 2 == 1);
         let running =
             running.map(|number| (job(number), brief(sharded(1), number), progress(1, 0, 1)));
-        let report = stats.report(running, true, |_| None, |_, _| None, |_| false);
+        let report = stats.report(running, true, false, |_| None, |_, _| None, |_| false);
         let listed: Vec<_> = report.jobs.iter().map(|line| line.job_id).collect();
         let newest: Vec<_> = (all - MAX_LISTED as u64..all).rev().map(job).collect();
         assert_eq!(listed, newest);
@@ -395,6 +410,7 @@ mod tests {
         let report = stats.report(
             running.into_iter(),
             true,
+            false,
             |_| Some(&worker),
             |_, _| None,
             |_| false,
@@ -402,7 +418,14 @@ mod tests {
         assert_eq!(report.jobs[0].assigned_worker_id, Some(worker.clone()));
         assert_eq!(report.jobs[0].shards, None);
         stats.ended(done(1, Plan::Single, 2), Some(worker.clone()));
-        let report = stats.report(std::iter::empty(), true, |_| None, |_, _| None, |_| false);
+        let report = stats.report(
+            std::iter::empty(),
+            true,
+            false,
+            |_| None,
+            |_, _| None,
+            |_| false,
+        );
         assert_eq!(report.jobs[0].assigned_worker_id, Some(worker));
         assert_eq!(report.jobs[0].status, JobStatus::Done);
     }
@@ -419,6 +442,7 @@ mod tests {
             let report = stats.report(
                 running.into_iter(),
                 has_workers,
+                false,
                 |_| None,
                 |_, _| None,
                 |_| false,
