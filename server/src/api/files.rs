@@ -64,7 +64,7 @@ async fn store(
 ) -> Result<Response, ApiError> {
     let attempt = Attempt::begin(&app, &client, &request).await?;
     let account = client.account(&app).await?;
-    let draft = |_| ready(FileDraft::new(&app.storage, account).map_err(ApiError::from));
+    let draft = |_| ready(FileDraft::new(&app.storage, account.clone()).map_err(ApiError::from));
     let file = match receive(Sender::Key(client.owner()), request, draft).await? {
         Received::Whole(file) => file,
         Received::Partly(offset) => return Ok(offset.into_response()),

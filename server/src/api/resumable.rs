@@ -1,14 +1,17 @@
 //! Uploads that continue after a broken connection, for clients and workers alike. `docs/API.md` has the protocol.
 //!
 //! An unfinished upload is a draft that this node keeps open. So it holds its quota, and needs no row: a sender whose
-//! draft has expired, or has gone with a restart, learns the offset 0.
+//! draft has expired, or has gone with a restart, learns the offset 0. An abandoned draft gives way to its sender's
+//! next upload if there is no space for both.
 
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 use axum::Json;
 use axum::extract::Request;
+use axum::http::request::Parts;
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
 use futures_util::StreamExt;
@@ -16,14 +19,16 @@ use http_api::{UPLOAD_ID, UPLOAD_LENGTH, UPLOAD_OFFSET, UploadOffset};
 use shared::ids::WorkerSessionId;
 use store::blobs::FileDraft;
 use tokio::sync::watch;
-use tokio::time::timeout_at;
+use tokio::time::{Instant, timeout_at};
 
 use super::body::announced;
 use super::run_to_completion;
 use super::upload::{self, Decoder, discard, reject, write_all};
+use crate::dispatch::Overloaded;
 use crate::http::problem::ApiError;
 use crate::limits::input::{
-    MAX_UNFINISHED_PER_SENDER, MAX_UNFINISHED_UPLOADS, UNFINISHED_UPLOAD_TIME,
+    ABANDONED_UPLOAD_TIME, MAX_UNFINISHED_PER_SENDER, MAX_UNFINISHED_UPLOADS,
+    UNFINISHED_UPLOAD_TIME,
 };
 use crate::limits::progress::Deadline;
 
@@ -69,8 +74,15 @@ struct Upload {
     received: AtomicU64,
     /// Changes with each piece. That ends the request of an earlier one, whose connection may have stalled.
     pieces: watch::Sender<()>,
-    /// The draft between two pieces, and its expiry. The request that writes holds the lock.
-    draft: tokio::sync::Mutex<Option<(Decoder<FileDraft>, Deadline)>>,
+    /// The draft between two pieces. The request that writes holds the lock.
+    draft: tokio::sync::Mutex<Option<Kept>>,
+}
+
+struct Kept {
+    decoder: Decoder<FileDraft>,
+    expiry: Deadline,
+    /// From then on, the draft gives way to another upload.
+    abandoned_at: Instant,
 }
 
 impl UnfinishedUploads {
@@ -82,6 +94,47 @@ impl UnfinishedUploads {
         let all = self.lock();
         let own = all.keys().filter(|it| it.sender == *sender);
         all.len() <= MAX_UNFINISHED_UPLOADS && own.count() <= MAX_UNFINISHED_PER_SENDER
+    }
+
+    /// Deletes the abandoned drafts that give way to an upload of `sender` to `uri`. Returns whether there were any.
+    fn make_room(&self, sender: &Sender, uri: &str) -> bool {
+        // A worker that has reloaded its page has another session.
+        let is_own = |name: &Name| match (sender, &name.sender) {
+            (Sender::Worker(_), Sender::Worker(_)) if name.uri == uri => true,
+            (sender, earlier) => sender == earlier,
+        };
+        let mut deleted = Vec::new();
+        self.lock().retain(|name, upload| {
+            let idle = is_own(name).then(|| upload.draft.try_lock().ok()).flatten();
+            let taken = idle.and_then(|mut it| it.take_if(|it| it.abandoned_at <= Instant::now()));
+            let stays = taken.is_none();
+            deleted.extend(taken);
+            stays
+        });
+        !deleted.is_empty()
+    }
+
+    /// Begins the body of a request, for which `draft` reserves space.
+    async fn begin<F: Future<Output = Result<FileDraft, ApiError>>>(
+        &self,
+        sender: &Sender,
+        head: &Parts,
+        bytes: Option<u64>,
+        draft: impl Fn(u64) -> F,
+    ) -> Result<Decoder<FileDraft>, ApiError> {
+        loop {
+            let started = match draft(bytes.unwrap_or(0)).await {
+                Ok(draft) => Decoder::start(&head.headers, draft, bytes).await,
+                Err(error) => Err(error),
+            };
+            let lacks_space = matches!(
+                started,
+                Err(ApiError::Exhausted(_) | ApiError::Overloaded(Overloaded::Results))
+            );
+            if !lacks_space || !self.make_room(sender, &head.uri.to_string()) {
+                return started;
+            }
+        }
     }
 }
 
@@ -99,12 +152,18 @@ pub(super) fn asks_for_offset(headers: &HeaderMap) -> bool {
 pub(super) async fn receive<F: Future<Output = Result<FileDraft, ApiError>>>(
     sender: Sender,
     request: Request,
-    draft: impl FnOnce(u64) -> F,
+    draft: impl Fn(u64) -> F,
 ) -> Result<Received, ApiError> {
-    if !is_resumable(request.headers()) {
-        let bytes = announced(request.headers()).unwrap_or(0);
-        return match draft(bytes).await {
-            Ok(draft) => upload::receive(request, draft).await.map(Received::Whole),
+    let uploads = request.extensions().get::<Arc<UnfinishedUploads>>();
+    let uploads = Arc::clone(uploads.ok_or(ApiError::Internal)?);
+    let (head, body) = request.into_parts();
+    let request = Request::from_parts(head.clone(), body);
+    if !is_resumable(&head.headers) {
+        return match uploads
+            .begin(&sender, &head, announced(&head.headers), draft)
+            .await
+        {
+            Ok(decoder) => upload::decode(request, decoder).await.map(Received::Whole),
             Err(error) => reject(request, error),
         };
     }
@@ -115,26 +174,30 @@ pub(super) async fn receive<F: Future<Output = Result<FileDraft, ApiError>>>(
         );
         return reject(request, ApiError::BadRequest(text));
     };
-    let uploads = request.extensions().get::<Arc<UnfinishedUploads>>();
-    let uploads = Arc::clone(uploads.ok_or(ApiError::Internal)?);
     let known = uploads.lock().get(&name).cloned();
     let upload = match (known, offset) {
         (known, None) => return Ok(partly(known.as_deref())),
+        // Two processes may send the same file. The one that is behind must not end the other's request.
+        (Some(upload), Some(offset)) if offset != upload.received.load(Ordering::Relaxed) => {
+            return Ok(partly(Some(&upload)));
+        }
         (Some(upload), Some(_)) => upload,
         (None, Some(1..)) => return Ok(partly(None)),
         (None, Some(0)) => {
-            let started = match draft(name.length).await {
-                Ok(draft) => Decoder::start(request.headers(), draft, Some(name.length)).await,
-                Err(error) => Err(error),
-            };
-            let decoder = match started {
+            let started = uploads.begin(&name.sender, &head, Some(name.length), draft);
+            let decoder = match started.await {
                 Ok(decoder) => decoder,
                 Err(error) => return reject(request, error),
             };
             let upload = Upload {
                 received: AtomicU64::new(0),
                 pieces: watch::Sender::new(()),
-                draft: Some((decoder, Deadline::new(UNFINISHED_UPLOAD_TIME))).into(),
+                draft: Some(Kept {
+                    decoder,
+                    expiry: Deadline::new(UNFINISHED_UPLOAD_TIME),
+                    abandoned_at: Instant::now() + ABANDONED_UPLOAD_TIME,
+                })
+                .into(),
             };
             let mut all = uploads.lock();
             Arc::clone(all.entry(name.clone()).or_insert(Arc::new(upload)))
@@ -181,10 +244,16 @@ async fn append(
     upload.pieces.send_replace(());
     let mut next_piece = upload.pieces.subscribe();
     let mut kept = upload.draft.lock().await;
-    let Some((mut decoder, mut expiry)) = kept.take() else {
+    let Some(Kept {
+        mut decoder,
+        mut expiry,
+        ..
+    }) = kept.take()
+    else {
         return Ok(partly(None));
     };
     let before = upload.received.load(Ordering::Relaxed);
+    let mut pause = ABANDONED_UPLOAD_TIME;
     if offset == Some(before) {
         let mut chunks = request.into_body().into_data_stream();
         let mut replaced = next_piece.clone();
@@ -195,7 +264,8 @@ async fn append(
                 upload.received.fetch_add(bytes, Ordering::Relaxed);
             });
         match write_all(counted, decoder).await {
-            Ok((written, _)) => decoder = written,
+            Ok((written, Ok(()))) => decoder = written,
+            Ok((written, Err(_))) => (decoder, pause) = (written, Duration::ZERO),
             Err(error) => {
                 uploads.lock().remove(&name);
                 discard(chunks);
@@ -213,7 +283,12 @@ async fn append(
         uploads.lock().remove(&name);
         return Ok(partly(None));
     }
-    *kept = Some((decoder, expiry));
+    let abandoned_at = Instant::now() + pause;
+    *kept = Some(Kept {
+        decoder,
+        expiry,
+        abandoned_at,
+    });
     drop(kept);
     tokio::spawn(async move {
         if timeout_at(expiry.at, next_piece.changed()).await.is_err()

@@ -24,10 +24,17 @@ const SHORT_BYTES: usize = 16 * 1024;
 /// Writes a body to `target`, and returns `target`.
 pub(super) async fn receive<R: Receive>(request: Request, target: R) -> Result<R, ApiError> {
     let expected = announced(request.headers());
-    let decoder = match Decoder::start(request.headers(), target, expected).await {
-        Ok(decoder) => decoder,
-        Err(error) => return reject(request, error),
-    };
+    match Decoder::start(request.headers(), target, expected).await {
+        Ok(decoder) => decode(request, decoder).await,
+        Err(error) => reject(request, error),
+    }
+}
+
+/// Writes a body through a decoder, and returns its target.
+pub(super) async fn decode<R: Receive>(
+    request: Request,
+    decoder: Decoder<R>,
+) -> Result<R, ApiError> {
     let mut chunks = request.into_body().into_data_stream();
     match write_all(&mut chunks, decoder).await {
         Ok((decoder, Ok(()))) => decoder.finish().await,

@@ -10,6 +10,8 @@ pub(crate) const CHUNK_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// How long an upload that has broken off is kept for its sender to continue.
 pub(crate) const UNFINISHED_UPLOAD_TIME: Duration = Duration::from_secs(10 * 60);
+/// An upload counts as abandoned if its last piece broke off, or if no further piece has followed for this long.
+pub(crate) const ABANDONED_UPLOAD_TIME: Duration = Duration::from_secs(5);
 /// Limits on such uploads, each of which holds an open file.
 pub(crate) const MAX_UNFINISHED_PER_SENDER: usize = 64;
 pub(crate) const MAX_UNFINISHED_UPLOADS: usize = 1024;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use shared::ids::Digest32;
-use tokio::io::AsyncWriteExt;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
 use crate::support::server::KEY;
@@ -85,4 +85,33 @@ async fn unfinished_upload_counts_against_the_quota() {
         send(client, &path, Some(5), &content[5..]).await.status,
         201
     );
+}
+
+#[tokio::test]
+async fn abandoned_upload_gives_way_to_its_senders_next() {
+    let server = TestServer::with(&[("STORAGE_MAX_BYTES", "5000000")]).await;
+    let (client, (content, path)) = (&server.client, content());
+    let other = || client.send("POST", "/api/files", &[], vec![0; LENGTH]);
+    let mut socket = begin(&server, &path, 0, &content[..1_000]).await;
+    other().await.error(507);
+    // The server closes the connection once it has put the draft aside.
+    socket.shutdown().await.unwrap();
+    let _ = socket.read_to_end(&mut Vec::new()).await;
+    assert_eq!(other().await.status, 201);
+    assert_eq!(send(client, &path, None, &[]).await.json()["offset"], 0);
+}
+
+#[tokio::test]
+async fn process_that_is_behind_does_not_end_the_request_of_another() {
+    let server = TestServer::start().await;
+    let (client, (content, path)) = (&server.client, content());
+    let mut first = begin(&server, &path, 0, &content[..1_000]).await;
+    assert_eq!(
+        send(client, &path, Some(0), b"x").await.json()["offset"],
+        1_000
+    );
+    first.write_all(&content[1_000..]).await.unwrap();
+    let mut status = [0; 12];
+    first.read_exact(&mut status).await.unwrap();
+    assert_eq!(&status, b"HTTP/1.1 201");
 }
