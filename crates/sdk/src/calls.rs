@@ -1,6 +1,7 @@
 //! The API client, with one method per route.
 
 use std::fmt;
+use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, OnceLock};
 use std::thread;
 use std::time::Duration;
@@ -52,6 +53,8 @@ pub struct Client {
     on_rate_limit: fn(&Host, Duration),
     /// Set once the server has shown the right API revision.
     limits: Arc<OnceLock<UploadLimits>>,
+    /// The most bytes in one request of an upload. A proxy's 413 lowers it.
+    pub(crate) max_piece: Arc<AtomicU64>,
 }
 
 /// Whether streamed responses reach this client without buffering.
@@ -150,6 +153,7 @@ impl Client {
             key,
             on_rate_limit: |_, _| (),
             limits: Arc::default(),
+            max_piece: Arc::new(u64::MAX.into()),
         }
     }
 

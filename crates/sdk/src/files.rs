@@ -10,7 +10,7 @@ use shared::ids::Digest32;
 
 use crate::calls::Client;
 use crate::error::CallError;
-use crate::http::Content;
+use crate::resumable::Body;
 
 /// A dataset is uploaded as files of this size, so that no more of it is in memory, and a later run skips those sent.
 pub const PIECE_BYTES: usize = 8 << 20;
@@ -54,7 +54,12 @@ impl Client {
         mut content: impl Read + Seek,
     ) -> Result<(), CallError> {
         // A file that has shrunk is padded, so that the server rejects its hash instead of waiting for more bytes.
-        self.put(digest, &[], digest.bytes, &mut content)
+        let body = Body {
+            content: &mut content,
+            length: digest.bytes,
+            hash: digest.hash,
+        };
+        self.put(digest, &[], body)
     }
 
     /// Uploads bytes from memory, compressed unless the server is on this machine. Returns their hash.
@@ -70,21 +75,23 @@ impl Client {
         match compressed {
             Some(compressed) => {
                 let encoding = [("content-encoding", "gzip")];
-                let length = compressed.len() as u64;
-                self.put(digest, &encoding, length, &mut Cursor::new(compressed))?;
+                let body = Body {
+                    length: compressed.len() as u64,
+                    hash: Digest32::of(&compressed),
+                    content: &mut Cursor::new(compressed),
+                };
+                self.put(digest, &encoding, body)?;
             }
-            None => self.put(digest, &[], digest.bytes, &mut Cursor::new(bytes))?,
+            None => self.store(digest, Cursor::new(bytes))?,
         }
         Ok(digest.hash)
     }
 
-    /// Uploads `length` bytes of `content`.
     fn put(
         &self,
         digest: FileDigest,
         headers: &[(&str, &str)],
-        length: u64,
-        content: &mut dyn Content,
+        body: Body<'_>,
     ) -> Result<(), CallError> {
         let path = format!("/api/files/{}", digest.hash);
         let mut all = vec![
@@ -92,7 +99,7 @@ impl Client {
             ("content-type", "application/octet-stream"),
         ];
         all.extend(headers);
-        let response = self.upload(&path, &all, length, content)?;
+        let response = self.upload(&path, &all, body)?;
         self.read::<FileStored>(response).map(drop)
     }
 }
