@@ -13,21 +13,18 @@ export class ApiError extends Error {
   }
 }
 
-const PRIVATE_IPV4 = /^(?:0\.0\.0|10|127|169\.254|192\.168|172\.(?:1[6-9]|2\d|3[01])|100\.(?:6[4-9]|[7-9]\d|1[01]\d|12[0-7]))\.[\d.]+$/;
-const PRIVATE_IPV6 = /^\[(?:::1?\]|f[cd]\w\w:|fe[89ab]\w:)/;
-/** Names without a dot, and domains that public DNS does not have. */
-const PRIVATE_NAME = /^[^.:]+\.?$|\.(?:localhost|local|internal|lan|home\.arpa|test)\.?$/;
+const LOOPBACK = /^(?:(?:.+\.)?localhost|127(?:\.\d+){3}|0\.0\.0\.0|\[::1?\])$/;
 const CONSENT = 'allow-plain-http';
 
 /** Whether the key may go to this page's server. A page cannot look up addresses, so it judges by the name. */
-let maySendKey = location.protocol !== 'http:' || [PRIVATE_IPV4, PRIVATE_IPV6, PRIVATE_NAME].some((it) => it.test(location.hostname));
+let maySendKey = location.protocol !== 'http:' || LOOPBACK.test(location.hostname);
 
 /** Asks whether the key may travel unencrypted. The browser remembers a yes, unless its storage is blocked. */
 const consents = () => {
   try {
     if (localStorage.getItem(CONSENT)) return true;
   } catch { /* Ask on each visit. */ }
-  const risk = `The connection to ${location.host} is not encrypted. Unless that is a private network, others can read your API key.`;
+  const risk = `The connection to ${location.host} is not encrypted, so others on the network can read your API key.`;
   if (!confirm(`${risk} Send it anyway?`)) return false;
   try {
     localStorage.setItem(CONSENT, '1');

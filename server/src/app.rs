@@ -13,6 +13,7 @@ use std::time::Duration;
 use axum::body::Bytes;
 use axum::extract::FromRef;
 use axum::http::HeaderMap;
+use http_api::self_signed::FINGERPRINT_MARK;
 use scheduler::SchedulerConfig;
 use setup::mnemonic::ClientKey;
 use shared::ids::{Digest32, JobId};
@@ -84,8 +85,11 @@ pub(crate) struct AppParts {
     pub checkpoint_memory: Arc<Semaphore>,
     /// The listening address.
     pub listener: SocketAddr,
-    /// Set if the listener speaks HTTPS.
+    /// Set if the listener speaks only HTTPS to other machines.
     pub https: Option<HttpsSite>,
+    /// The SHA-256 of the pinned certificate, if the listener has a self-signed one. Without `https`, it speaks plain
+    /// HTTP too.
+    pub fingerprint: Option<Digest32>,
     pub invites: Arc<Invites>,
     /// Bans, drains and revocations.
     pub admin_actions: Arc<AdminActions>,
@@ -179,6 +183,19 @@ impl AppParts {
             }
         };
         addresses.into_iter().map(|address| self.url_at(address))
+    }
+
+    /// Whether the links for this request's sender lead to the listener's self-signed certificate if they are https. A
+    /// proxy has a certificate of its own, or none.
+    pub(crate) fn is_self_signed_for(&self, headers: &HeaderMap, caller: Caller) -> bool {
+        let is_proxied = caller.is_proxied || proxy::is_forwarded(headers);
+        self.fingerprint.is_some() && self.public_url().is_none() && !is_proxied
+    }
+
+    /// Returns a base URL of the listener with https and the fingerprint, as holders of keys get it.
+    pub(crate) fn pinned_url(&self, base: &str) -> Option<String> {
+        let (base, fingerprint) = (reach::with_scheme("https", base), self.fingerprint?);
+        Some(format!("{base}{FINGERPRINT_MARK}{fingerprint}"))
     }
 
     /// Returns the base URL at the public address, if there is one.

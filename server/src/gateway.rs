@@ -36,6 +36,7 @@ use crate::http::problem::ApiError;
 use crate::limits::sockets::READ_BYTES;
 use crate::limits::{Greeting, ReadBudget};
 use crate::net::proxy::{Authority, Caller};
+use crate::net::reach;
 use crate::net::user_agent::claimed_browser;
 pub(crate) use presence::Presence;
 pub(crate) use sockets::{Gateway, GatewayParts, GatewaySettings};
@@ -123,8 +124,9 @@ fn allows_origin(allowed: &[String], headers: &HeaderMap, caller: Caller) -> boo
     };
     let origin = origin.to_ascii_lowercase();
     let own = Authority::of(headers, caller);
-    // A server that speaks TLS itself has no pages over plain HTTP.
+    // A page over plain HTTP must not use TLS, except on loopback, where the relay of `cluster join` adds that.
     let parts = origin.split_once("://");
-    let parts = parts.filter(|(scheme, _)| !caller.is_tls || *scheme == "https");
+    let needs_https = caller.is_tls && !reach::is_this_computer(&own);
+    let parts = parts.filter(|(scheme, _)| !needs_https || *scheme == "https");
     parts.is_some_and(|(scheme, authority)| own.is(scheme, authority)) || allowed.contains(&origin)
 }

@@ -130,7 +130,9 @@ async fn serve(config: Config, mistyped: &[Mistyped]) -> anyhow::Result<()> {
     } else if let Some(path) = &secrets.kept_in {
         tracing::info!(path = %path.display(), "secrets are kept in a file");
     }
-    if let Some(certificate) = server.self_signed_certificate() {
+    // Otherwise it is only in the log, and scripts find the address in the first line.
+    let shows_certificate = server.url().starts_with("https:") || config.edge.stops_with_input;
+    if shows_certificate && let Some(certificate) = server.self_signed_certificate() {
         print(&format!("{certificate}\n"))?;
     }
     print(&format!("Listening on {}\n", server.url()))?;
@@ -176,6 +178,7 @@ async fn introduce(server: &Server, secrets: &ServerSecrets) -> anyhow::Result<(
     let introduction = Banner {
         local_url: server.local_url(),
         network_urls: server.network_urls(),
+        pinned_url: server.pinned_url(),
         secrets: &secrets.secrets,
         kept_in: secrets.kept_in.as_deref(),
         invite_url: server.first_invite_url().await?,

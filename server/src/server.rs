@@ -106,6 +106,13 @@ impl Server {
         addresses.map(|it| self.app.url_at(it)).collect()
     }
 
+    /// Returns the address with a fingerprint at which holders of keys reach this server from other machines.
+    pub fn pinned_url(&self) -> Option<String> {
+        let base = self.network_urls().into_iter().next();
+        let base = base.filter(|_| self.app.public_url().is_none())?;
+        self.app.pinned_url(&base)
+    }
+
     /// Returns the self-signed certificate at the address of invites, if the server makes its own.
     pub fn self_signed_certificate(&self) -> Option<CertificateFile> {
         let Some(CertificateSource::SelfSigned(issued)) = &self.certificate else {

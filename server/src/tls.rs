@@ -17,8 +17,9 @@ use std::time::Duration;
 
 use rustls::ServerConfig;
 use rustls::sign::SingleCertAndKey;
+use shared::ids::Digest32;
 use tokio::io::{AsyncRead, AsyncWrite};
-use tokio_rustls::TlsAcceptor;
+use tokio_rustls::LazyConfigAcceptor;
 use tokio_rustls::server::TlsStream;
 
 use acme::Acme;
@@ -53,13 +54,14 @@ pub(crate) enum CertificateSource {
     SelfSigned(Arc<Issued>),
 }
 
-/// Loads the certificate, without using the network. `None` if HTTPS is off.
+/// Loads the certificate, without using the network. A server that other machines can reach has a self-signed one by
+/// default, so that they need not send keys over plain HTTP. `None` for plain HTTP on loopback.
 pub(crate) fn open(
     settings: &TlsSettings,
     data_dir: &Path,
     listener: SocketAddr,
 ) -> anyhow::Result<Option<(Acceptor, CertificateSource)>> {
-    if !settings.is_on() {
+    if !settings.is_on() && listener.ip().is_loopback() {
         return Ok(None);
     }
     let resolver = Arc::<Resolver>::default();
@@ -71,7 +73,7 @@ pub(crate) fn open(
     config.alpn_protocols = vec![b"http/1.1".into(), b"http/1.0".into(), ACME_PROTOCOL.into()];
     let mut self_signed = None;
     let source = match (&settings.cert_file, &settings.key_file) {
-        _ if settings.is_self_signed => {
+        _ if settings.is_self_signed || !settings.is_on() => {
             let all = self_signed.insert(Arc::new(SelfSigned::open(data_dir, listener)?));
             CertificateSource::SelfSigned(all.for_invites()?)
         }
@@ -89,6 +91,11 @@ pub(crate) fn open(
 }
 
 impl Acceptor {
+    /// Returns the SHA-256 of the pinned certificate, if the server signs its own.
+    pub(crate) fn fingerprint(&self) -> Option<Digest32> {
+        self.self_signed.as_deref().map(SelfSigned::fingerprint)
+    }
+
     /// Performs the handshake, which fails until there is a certificate. Returns `None` for a CA's validation request,
     /// which ends with the handshake. `local` is the address at which the connection has arrived.
     pub(crate) async fn accept<S: AsyncRead + AsyncWrite + Unpin>(
@@ -96,17 +103,22 @@ impl Acceptor {
         socket: S,
         local: IpAddr,
     ) -> io::Result<Option<TlsStream<S>>> {
-        let acceptor = TlsAcceptor::from(self.config_at(local).await?);
-        let stream = acceptor.accept(socket).await?;
+        let started = LazyConfigAcceptor::new(Default::default(), socket).await?;
+        let is_pinned = started.client_hello().server_name() == Some(sdk::PINNED_NAME);
+        let config = self.config_at(local, is_pinned).await?;
+        let stream = started.into_stream(config).await?;
         let is_validation = stream.get_ref().1.alpn_protocol() == Some(ACME_PROTOCOL);
         Ok((!is_validation).then_some(stream))
     }
 
-    async fn config_at(&self, local: IpAddr) -> io::Result<Arc<ServerConfig>> {
+    async fn config_at(&self, local: IpAddr, is_pinned: bool) -> io::Result<Arc<ServerConfig>> {
         let Some(self_signed) = self.self_signed.clone() else {
             return Ok(Arc::clone(&self.config));
         };
-        let key = tokio::task::spawn_blocking(move || self_signed.for_connection(local)).await?;
+        let key = match is_pinned {
+            true => Ok(Arc::clone(&self_signed.pinned)),
+            false => tokio::task::spawn_blocking(move || self_signed.for_connection(local)).await?,
+        };
         let key = key.inspect_err(|error| tracing::error!("{error:#}"));
         let mut config = ServerConfig::clone(&self.config);
         config.cert_resolver = Arc::new(SingleCertAndKey::from(key.map_err(io::Error::other)?));

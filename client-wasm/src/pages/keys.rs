@@ -76,10 +76,10 @@ fn how_to_sign_in() -> Element {
     let connection = Polled::<Connection>::new("api/connection".into(), || SLOWLY);
     el("p#key-address.hint").live_text(text(move || {
         let connection = connection.get()?;
-        let url = connection.network_url.as_ref().unwrap_or(&connection.url);
-        let how = format!(
-            "Holders of keys sign in at {url}/client, or run “cluster login --host {url}”."
-        );
+        let url = connection.address_for_keys();
+        let dashboard = http_api::self_signed::dashboard_of(url);
+        let how =
+            format!("Holders of keys sign in at {dashboard}, or run “cluster login --host {url}”.");
         Some(match is_loopback(url) {
             true => format!("{how} Only this computer can open that address. {FOR_OTHER_DEVICES}"),
             false => how,

@@ -1,4 +1,13 @@
-//! Texts of the terminal and the dashboard about a browser's warning for a self-signed certificate.
+//! Texts of the terminal and the dashboard about a self-signed certificate: its fingerprint, and a browser's warning.
+
+/// Separates a server's address from the SHA-256 of its pinned certificate, in hexadecimal.
+pub const FINGERPRINT_MARK: &str = "#sha256=";
+
+/// Returns the dashboard's URL for a server's address, which may have a fingerprint. Browsers cannot use that.
+pub fn dashboard_of(address: &str) -> String {
+    let base = address.split(FINGERPRINT_MARK).next().unwrap_or_default();
+    format!("{base}/client")
+}
 
 pub const MEANING: &str = "The server's self-signed certificate encrypts the traffic, but does not prove who the server is.";
 

@@ -82,8 +82,20 @@ pub struct Connection {
     /// The base URL for other devices on the network, if `url` opens only on the server's machine and they have one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub network_url: Option<String>,
+    /// The address for holders of keys, if they reach the server over HTTPS with its self-signed certificate. It ends in
+    /// `#sha256=` and the fingerprint by which the command and the clients trust the server.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pinned_url: Option<String>,
     /// The forwarding headers as received, trusted or not.
     pub forwarded: BTreeMap<String, String>,
+}
+
+impl Connection {
+    /// Returns the address to hand out with a key.
+    pub fn address_for_keys(&self) -> &str {
+        let url = self.pinned_url.as_ref().or(self.network_url.as_ref());
+        url.unwrap_or(&self.url)
+    }
 }
 
 /// `TRUST_PROXY`, without the networks.
@@ -175,6 +187,7 @@ mod tests {
             url: "https://h.example/base".into(),
             is_public_url: false,
             network_url: None,
+            pinned_url: None,
             forwarded: [("x-forwarded-for".into(), "203.0.113.9".into())].into(),
         };
         let text = serde_json::to_string(&connection).unwrap();

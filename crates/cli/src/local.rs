@@ -5,5 +5,6 @@ mod children;
 pub(crate) mod engine;
 pub(crate) mod local_cluster;
 mod memory;
+pub(crate) mod pinned_relay;
 mod process;
 pub(crate) mod worker_page;

@@ -15,7 +15,7 @@ use crate::error::Unreachable;
 use crate::forwarding::Forwarding;
 use crate::host::Host;
 use crate::proxy::Proxy;
-use crate::trust;
+use crate::{pinned, trust};
 
 const CONNECT_LIMIT: Duration = Duration::from_secs(10);
 /// Limit on a pooled connection's idle time. Some servers and proxies close idle connections after 5 s, and a request
@@ -135,7 +135,10 @@ fn agent(host: &Host, options: &HttpOptions, via: Option<&Proxy>) -> ureq::Agent
     }
     let config = config.proxy(via.map(|proxy| proxy.inner.clone())).build();
     let to = options.address.map_or(Target::ByName, Target::Known);
-    ureq::Agent::with_parts(config, DefaultConnector::default(), to)
+    match host.fingerprint() {
+        Some(_) => ureq::Agent::with_parts(config, pinned::connector(host, via), to),
+        None => ureq::Agent::with_parts(config, DefaultConnector::default(), to),
+    }
 }
 
 /// A resolver that chooses the address to connect to.

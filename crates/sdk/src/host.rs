@@ -4,7 +4,9 @@ use std::fmt;
 use std::net::IpAddr;
 use std::str::FromStr;
 
+use http_api::self_signed::FINGERPRINT_MARK;
 use percent_encoding::percent_decode_str;
+use shared::ids::Digest32;
 use ureq::http::Uri;
 
 const DEFAULT: &str = "http://127.0.0.1:8080";
@@ -32,6 +34,8 @@ pub struct Host {
     text: String,
     uri: Uri,
     login: Option<Login>,
+    /// The SHA-256 of the only certificate that is accepted. Only an https address has one.
+    fingerprint: Option<Digest32>,
 }
 
 /// The `NAME:PASSWORD` in an address, for a reverse proxy with Basic authentication.
@@ -51,6 +55,12 @@ pub enum HostError {
     /// The address is malformed, lacks a host, or has a query.
     #[error("--host {0} is not a server address; write it like --host {DEFAULT}")]
     NoAddress(String),
+    /// The fingerprint is malformed, or follows a plain HTTP address.
+    #[error(
+        "An address with a fingerprint begins with https://, and ends in {FINGERPRINT_MARK} and 64 hexadecimal digits. \
+         Copy the whole address again"
+    )]
+    Fingerprint,
 }
 
 impl Default for Host {
@@ -71,6 +81,7 @@ impl FromStr for Host {
     type Err = HostError;
 
     fn from_str(text: &str) -> Result<Self, HostError> {
+        let (text, fingerprint) = split_fingerprint(text)?;
         let text = text.trim_end_matches('/');
         let (mut scheme, mut rest) = split_scheme(text);
         // A URL pasted after an existing scheme, as in `http://https://…`.
@@ -78,7 +89,9 @@ impl FromStr for Host {
             (scheme, rest) = (inner, endpoint);
         }
         let scheme = match scheme.to_ascii_lowercase().as_str() {
+            "" if fingerprint.is_some() => "https",
             "" => likely_scheme(rest),
+            "http" | "ws" if fingerprint.is_some() => return Err(HostError::Fingerprint),
             "http" | "ws" => "http",
             "https" | "wss" => "https",
             _ => {
@@ -95,6 +108,7 @@ impl FromStr for Host {
                 text: address,
                 uri,
                 login: login.map(|login| Login(login.to_owned())),
+                fingerprint,
             }),
             None => Err(HostError::NoAddress(text.to_owned())),
         }
@@ -105,26 +119,38 @@ impl Host {
     /// Parses user input leniently. Accepts quotes, the URL of one of the server's pages or invites, or only a port.
     pub fn typed(text: &str) -> Result<Self, HostError> {
         let bare = without_name(without_wrapping(text));
+        let (bare, fingerprint) = split_fingerprint(bare)?;
         let bare = bare.split(['?', '#']).next().unwrap_or_default();
         let bare = bare.trim_end_matches(SENTENCE);
         let port: Option<u16> = bare.trim_prefix(':').parse().ok();
-        match port {
-            Some(port) => format!("http://127.0.0.1:{port}").parse(),
-            None => server_of_page(bare.trim_end_matches('/')).parse(),
-        }
+        let server = match port {
+            Some(port) => &format!("127.0.0.1:{port}"),
+            None => server_of_page(bare.trim_end_matches('/')),
+        };
+        with_fingerprint(server, fingerprint).parse()
     }
 
-    /// Returns the address without a trailing slash or login.
+    /// Returns the address without a trailing slash, login or fingerprint.
     pub fn as_str(&self) -> &str {
         &self.text
     }
 
-    /// Returns the address including its login, which must not be displayed.
+    /// Returns the address as it is passed on to `--host`: with its fingerprint, but without its login.
+    pub fn address(&self) -> String {
+        with_fingerprint(&self.text, self.fingerprint)
+    }
+
+    /// Returns the address including its fingerprint and its login, which must not be displayed.
     pub fn with_login(&self) -> String {
         let Some(Login(login)) = &self.login else {
-            return self.text.clone();
+            return self.address();
         };
-        self.text.replacen("://", &format!("://{login}@"), 1)
+        self.address().replacen("://", &format!("://{login}@"), 1)
+    }
+
+    /// Returns the SHA-256 of the server's certificate, if the address has it.
+    pub const fn fingerprint(&self) -> Option<Digest32> {
+        self.fingerprint
     }
 
     /// Returns the proxy login as percent-decoded `NAME:PASSWORD`.
@@ -204,9 +230,9 @@ impl Host {
         self.moved_to(&format!("{}{base_path}", self.origin()))
     }
 
-    /// Parses another address of the same server, keeping the login.
+    /// Parses another address of the same server, keeping the login and the fingerprint.
     pub(crate) fn moved_to(&self, text: &str) -> Option<Self> {
-        let host: Self = text.parse().ok()?;
+        let host: Self = with_fingerprint(text, self.fingerprint).parse().ok()?;
         let login = self.login.clone();
         Some(Self { login, ..host })
     }
@@ -223,6 +249,23 @@ impl Host {
 impl fmt::Display for Host {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.text)
+    }
+}
+
+/// Splits off the fingerprint. A damaged one is an error, because the address would otherwise trust other certificates.
+fn split_fingerprint(text: &str) -> Result<(&str, Option<Digest32>), HostError> {
+    let Some((address, digits)) = text.split_once(FINGERPRINT_MARK) else {
+        return Ok((text, None));
+    };
+    let digits = digits.trim_end_matches(SENTENCE).to_ascii_lowercase();
+    let fingerprint = digits.parse().map_err(|_| HostError::Fingerprint)?;
+    Ok((address, Some(fingerprint)))
+}
+
+fn with_fingerprint(address: &str, fingerprint: Option<Digest32>) -> String {
+    match fingerprint {
+        Some(fingerprint) => format!("{address}{FINGERPRINT_MARK}{fingerprint}"),
+        None => address.to_owned(),
     }
 }
 
@@ -378,6 +421,27 @@ mod tests {
         let kept: Host = host.with_login().parse().unwrap();
         assert_eq!(kept.login(), host.login());
         assert_eq!(Host::default().login(), None);
+    }
+
+    #[test]
+    fn fingerprint_stays_with_the_address() {
+        let fingerprint = Digest32::of(b"a certificate");
+        let meant = format!("https://192.0.2.1:8080#sha256={fingerprint}");
+        for typed in [
+            meant.clone(),
+            format!("CLUSTER_HOST='{meant}'"),
+            format!("192.0.2.1:8080/#sha256={fingerprint}."),
+            format!("https://192.0.2.1:8080/client#sha256={fingerprint}"),
+        ] {
+            let host = Host::typed(&typed).unwrap();
+            assert_eq!(host.as_str(), "https://192.0.2.1:8080");
+            assert_eq!(host.with_login(), meant);
+            assert_eq!(host.below("/grid").unwrap().fingerprint, Some(fingerprint));
+            assert!(host.moved_to("http://192.0.2.1:8080").is_none());
+        }
+        for wrong in [&meant[..meant.len() - 1], &meant.replace("https", "http")] {
+            assert_eq!(Host::typed(wrong).unwrap_err(), HostError::Fingerprint);
+        }
     }
 
     #[test]

@@ -29,24 +29,28 @@ impl RejectedCertificate {
                 format!("its certificate is for other names than {name}"),
                 format!("set --host to a name in the certificate, or get one for {name}"),
             ),
+            Bad::ApplicationVerificationFailure => Self::new(
+                "its certificate does not have the fingerprint in the address, so no key was sent",
+                "another machine may have that address now; ask the server's operator for the current one",
+            ),
             Bad::UnknownIssuer => Self::new(
                 "its certificate is not signed by a certificate authority (CA) that this machine trusts",
                 format!(
-                    "{COPY_IT}. Otherwise let the proxy send the whole chain (fullchain.pem) of a public authority \
+                    "{USE_FINGERPRINT}. Otherwise let the proxy send the whole chain (fullchain.pem) of a public authority \
                      such as Let's Encrypt; a private CA must be trusted by every device, here by \
                      `update-ca-certificates` or SSL_CERT_FILE"
                 ),
             ),
             Bad::Other(other) if is_ca_used_as_leaf(other) => Self::new(
                 "its certificate is marked as that of a certificate authority (CA), as OpenSSL does by default",
-                "make it again with `-addext basicConstraints=CA:FALSE`, or use `cluster up --https`; then set \
+                "make it again with `-addext basicConstraints=CA:FALSE`; then set \
                  SSL_CERT_FILE to a copy of the new certificate",
             ),
             // An outdated copy has the right name but another key. macOS and Windows report other errors in their own words.
             other => Self::new(
                 format!("its certificate is not accepted: {other}"),
                 format!(
-                    "{COPY_IT}. Otherwise get one from a public authority such as Let's Encrypt"
+                    "{USE_FINGERPRINT}. Otherwise get one from a public authority such as Let's Encrypt"
                 ),
             ),
         }
@@ -60,8 +64,8 @@ impl RejectedCertificate {
     }
 }
 
-const COPY_IT: &str = "for `cluster up --https`, copy the certificate file that it names to this machine, and set \
-    SSL_CERT_FILE to the copy";
+const USE_FINGERPRINT: &str =
+    "for `cluster up`, use the whole address that it prints for keys, which ends in #sha256=…";
 
 fn is_ca_used_as_leaf(error: &rustls::OtherError) -> bool {
     matches!(

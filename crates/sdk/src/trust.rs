@@ -1,17 +1,25 @@
-//! TLS configuration, with the certificate authorities that the operating system trusts, or a server's own certificate.
+//! TLS configuration, with the certificate authorities that the operating system trusts, a copy of a server's own
+//! certificate, or the fingerprint in its address.
 
 use std::sync::{Arc, OnceLock};
 
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::crypto::{CryptoProvider, verify_tls12_signature, verify_tls13_signature};
 use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
-use rustls::{ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme};
+use rustls::pki_types::{CertificateDer, InvalidDnsNameError, ServerName, UnixTime};
+use rustls::{
+    CertificateError, ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme,
+};
 use rustls_platform_verifier::Verifier;
+use shared::ids::Digest32;
 use ureq::tls::{Certificate, RootCerts, TlsConfig, TlsConfigBuilder};
 use webpki::EndEntityCert;
 
 use crate::host::Host;
+
+/// The server name (SNI) with which a client that has a fingerprint asks for the server's pinned certificate. Unlike
+/// those for browsers, that one is the same at every address, and is never renewed.
+pub const PINNED_NAME: &str = "pinned.cluster.invalid";
 
 /// Returns the cryptography of every TLS connection but those to PostgreSQL.
 #[expect(deprecated, reason = "Cargo.toml says why this is ring")]
@@ -67,6 +75,9 @@ pub(crate) fn roots_for(host: &Host) -> RootCerts {
 
 /// Returns a TLS configuration that trusts the same certificates as API calls, for callers that open their own sockets.
 pub fn tls(host: &Host) -> Result<ClientConfig, rustls::Error> {
+    if host.fingerprint().is_some() {
+        return by_fingerprint(host.fingerprint());
+    }
     let provider = crypto_provider();
     let config =
         ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions()?;
@@ -87,30 +98,50 @@ pub fn tls(host: &Host) -> Result<ClientConfig, rustls::Error> {
     Ok(config.with_no_client_auth())
 }
 
+/// Returns the server name for a handshake with the configuration of [`tls`].
+pub fn tls_name(host: &Host) -> Result<ServerName<'static>, InvalidDnsNameError> {
+    let name = host.fingerprint().map_or(host.name(), |_| PINNED_NAME);
+    name.to_owned().try_into()
+}
+
 /// Returns a TLS configuration that does not verify the server's certificate.
 pub fn tls_unverified() -> Result<ClientConfig, rustls::Error> {
+    by_fingerprint(None)
+}
+
+fn by_fingerprint(expected: Option<Digest32>) -> Result<ClientConfig, rustls::Error> {
     let provider = crypto_provider();
     let config = ClientConfig::builder_with_provider(Arc::clone(&provider))
         .with_safe_default_protocol_versions()?
         .dangerous()
-        .with_custom_certificate_verifier(Arc::new(AcceptAnyCertificate(provider)));
+        .with_custom_certificate_verifier(Arc::new(ByFingerprint { provider, expected }));
     Ok(config.with_no_client_auth())
 }
 
-/// A verifier that accepts any certificate, but still checks the handshake signature.
+/// A verifier that ignores a certificate's names, dates and issuer, but still checks the handshake signature.
 #[derive(Debug)]
-struct AcceptAnyCertificate(Arc<CryptoProvider>);
+struct ByFingerprint {
+    provider: Arc<CryptoProvider>,
+    /// The SHA-256 of the only acceptable certificate; `None` accepts any.
+    expected: Option<Digest32>,
+}
 
-impl ServerCertVerifier for AcceptAnyCertificate {
+impl ServerCertVerifier for ByFingerprint {
     fn verify_server_cert(
         &self,
-        _: &CertificateDer<'_>,
+        certificate: &CertificateDer<'_>,
         _: &[CertificateDer<'_>],
         _: &ServerName<'_>,
         _: &[u8],
         _: UnixTime,
     ) -> Result<ServerCertVerified, rustls::Error> {
-        Ok(ServerCertVerified::assertion())
+        match self
+            .expected
+            .is_none_or(|it| it == Digest32::of(certificate))
+        {
+            true => Ok(ServerCertVerified::assertion()),
+            false => Err(CertificateError::ApplicationVerificationFailure.into()),
+        }
     }
 
     fn verify_tls12_signature(
@@ -119,7 +150,7 @@ impl ServerCertVerifier for AcceptAnyCertificate {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        let known = &self.0.signature_verification_algorithms;
+        let known = &self.provider.signature_verification_algorithms;
         verify_tls12_signature(message, certificate, signature, known)
     }
 
@@ -129,11 +160,13 @@ impl ServerCertVerifier for AcceptAnyCertificate {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        let known = &self.0.signature_verification_algorithms;
+        let known = &self.provider.signature_verification_algorithms;
         verify_tls13_signature(message, certificate, signature, known)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.0.signature_verification_algorithms.supported_schemes()
+        self.provider
+            .signature_verification_algorithms
+            .supported_schemes()
     }
 }

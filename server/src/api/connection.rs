@@ -25,6 +25,9 @@ pub(crate) async fn show(
     caller: Caller,
     headers: HeaderMap,
 ) -> Json<Connection> {
+    let url = app.invite_base(&headers, caller);
+    let network_url = app.network_urls(&headers, caller).next();
+    let pinned_url = app.pinned_url(network_url.as_ref().unwrap_or(&url));
     Json(Connection {
         peer: caller.peer,
         client: caller.address,
@@ -35,9 +38,10 @@ pub(crate) async fn show(
             ProxyTrust::Local | ProxyTrust::Networks(_) => ProxiesTrusted::Networks,
         },
         is_peer_trusted: caller.is_proxied,
-        url: app.invite_base(&headers, caller),
+        url,
         is_public_url: app.public_url().is_some(),
-        network_url: app.network_urls(&headers, caller).next(),
+        network_url,
+        pinned_url: pinned_url.filter(|_| app.is_self_signed_for(&headers, caller)),
         forwarded: forwarding_headers(&headers),
     })
 }

@@ -83,10 +83,21 @@ pub(crate) async fn create(
         true => format!("http://{}{}", reach::local(app.listener), app.base_path),
         false => app.invite_base(&headers, caller),
     };
+    // Where the listener speaks both, a group's invite is encrypted, and the general one spares volunteers a warning.
+    let has_choice = app.https.is_none() && app.is_self_signed_for(&headers, caller);
+    let scheme = params.group.as_ref().map_or("http", |_| "https");
+    let handed_out = |base: String| {
+        let is_here = base.parse().is_ok_and(|it: sdk::Host| it.is_here());
+        match has_choice && !is_here && !base.starts_with(&format!("{scheme}:")) {
+            true => reach::with_scheme(scheme, &base),
+            false => base,
+        }
+    };
+    let base = handed_out(base);
     let mut elsewhere = app
         .network_urls(&headers, caller)
         .take(MAX_NETWORKS)
-        .map(|base| network_links(&base, &issued));
+        .map(|base| network_links(&handed_out(base), &issued));
     let network = elsewhere.next();
     let other_networks: Vec<NetworkLinks> = elsewhere.collect();
     let mut created = response_body(&base, issued, ttl_sec);
@@ -132,7 +143,12 @@ fn response_body(base: &str, issued: Issued, ttl_sec: u64) -> InviteCreated {
 }
 
 /// `GET /api/invites`
-pub(crate) async fn list(State(app): State<App>, _: Admin) -> Result<Json<InviteList>, ApiError> {
+pub(crate) async fn list(
+    State(app): State<App>,
+    _: Admin,
+    caller: Caller,
+    headers: HeaderMap,
+) -> Result<Json<InviteList>, ApiError> {
     let listed = app.invites.list().await?;
     let now = app.clock.wall();
     let mut seen = BTreeSet::new();
@@ -146,7 +162,7 @@ pub(crate) async fn list(State(app): State<App>, _: Admin) -> Result<Json<Invite
         default_ttl_sec: app.invite_ttl_sec,
         public_url: app.public_url(),
         keeps_earlier: app.invites.keeps_earlier(),
-        self_signed: app.public_url().is_none() && app.https.iter().any(|it| it.is_self_signed),
+        self_signed: app.is_self_signed_for(&headers, caller),
     }))
 }
 

@@ -31,9 +31,12 @@ pub(crate) fn router(app: App) -> Router {
     let client = format!("{}/client", app.base_path);
     let root = app.base_path.clone();
 
+    let encrypted = from_fn_with_state(app.clone(), super::redirect::dashboard_to_https);
+    let dashboard = get(pages::client).route_layer(encrypted);
+
     let mut routes = Router::new()
         .route(&at(&app.metrics_path), get(prometheus::read))
-        .route(&at("/client"), get(pages::client))
+        .route(&at("/client"), dashboard.clone())
         .route(&at("/worker"), get(pages::worker))
         .route(&at("/metrics"), get(pages::metrics))
         .route(&at("/metrics.html"), get(pages::metrics))
@@ -53,7 +56,7 @@ pub(crate) fn router(app: App) -> Router {
         .route(&at("/frames"), post(gateway::frames::open))
         .route(&at("/frames/{name}"), post(gateway::frames::receive))
         // These two ignore the base path.
-        .route("/client.html", get(pages::client))
+        .route("/client.html", dashboard)
         .route("/worker.html", get(pages::worker));
     let mut calls = Router::new()
         .route(&at("/api/worker/metrics"), get(metrics::worker))

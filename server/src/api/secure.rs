@@ -21,7 +21,9 @@ pub(crate) async fn secure(
     let is_https = proxy::scheme(request.headers(), caller) == "https";
     let known_as = Authority::of(request.headers(), caller);
     let mut response = next.run(request).await;
-    let hsts = strict_transport(&app.hsts, is_https, &app.base_path);
+    // With HSTS, browsers offer no way past the warning about a self-signed certificate.
+    let is_self_signed = caller.is_tls && app.fingerprint.is_some();
+    let hsts = strict_transport(&app.hsts, is_https && !is_self_signed, &app.base_path);
     let is_navigation = is_navigation(response.status(), response.headers());
     add(response.headers_mut(), hsts);
     if is_navigation && !is_https && !reach::is_this_computer(&known_as) {

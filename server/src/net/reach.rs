@@ -75,6 +75,16 @@ pub(crate) fn host_of(authority: &Authority) -> &str {
     host.trim_start_matches('[').trim_end_matches(']')
 }
 
+/// Returns a base URL with another scheme, and the same port.
+pub(crate) fn with_scheme(scheme: &str, base: &str) -> String {
+    let Ok(host) = base.parse::<sdk::Host>() else {
+        return base.to_owned();
+    };
+    let port = format!(":{}", host.port());
+    let name = host.authority().trim_suffix(&port);
+    format!("{scheme}://{name}{port}{}", host.base_path())
+}
+
 #[cfg(test)]
 mod tests {
     use axum::http::header::HOST;

@@ -15,6 +15,8 @@ pub struct Banner<'a> {
     pub local_url: String,
     /// The base URLs at which other devices may reach it, the likeliest first.
     pub network_urls: Vec<String>,
+    /// The address with a fingerprint for commands and clients on other machines.
+    pub pinned_url: Option<String>,
     pub secrets: &'a Secrets,
     /// The file that stores the generated secrets, if any.
     pub kept_in: Option<&'a Path>,
@@ -28,6 +30,9 @@ impl Banner<'_> {
         let mut lines = vec![format!("Dashboard:   {}/client", self.local_url)];
         let elsewhere = self.network_urls.iter();
         lines.extend(elsewhere.map(|url| format!("             {url}/client, from other devices")));
+        if let Some(url) = &self.pinned_url {
+            lines.push(format!("For keys:    {url}"));
+        }
         lines.push(format!("API key:     {}", self.secrets.client_api_key));
         if let Some(words) = self.secrets.client_key_mnemonic() {
             lines.push(format!("Mnemonic:    {words}"));
@@ -72,6 +77,7 @@ mod tests {
         let mut introduction = Banner {
             local_url: "http://127.0.0.1:8080/grid".into(),
             network_urls: Vec::new(),
+            pinned_url: None,
             secrets: &secrets,
             kept_in: Some(Path::new("data/secrets.env")),
             invite_url: None,

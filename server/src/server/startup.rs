@@ -94,6 +94,7 @@ impl Server {
         let address = listener.local_addr()?;
         let tls = tls::open(&config.tls, &config.store.data_dir, address);
         let (acceptor, certificate) = tls.map_err(StartError::Tls)?.unzip();
+        let fingerprint = acceptor.as_ref().and_then(tls::Acceptor::fingerprint);
         let presence = Presence::default();
         let (store, clock) = open_store(&config.store, presence.is_here()).await?;
         let mut starting = JoinSet::new();
@@ -255,6 +256,7 @@ impl Server {
                 port: address.port(),
                 is_self_signed: config.tls.is_self_signed,
             }),
+            fingerprint,
             admin_actions,
             devices,
             tokens,

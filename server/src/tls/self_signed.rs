@@ -2,6 +2,7 @@
 //!
 //! A browser's exception holds for one certificate at one address. So a connection gets the oldest valid certificate
 //! that covers the address at which it arrived, and a laptop's visit to another network adds one instead of replacing it.
+//! The command and the clients ask for the pinned certificate instead, which never changes.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::{Path, PathBuf};
@@ -15,6 +16,7 @@ use rcgen::{
 use rustls::pki_types::{CertificateDer, PrivatePkcs8KeyDer};
 use rustls::sign::CertifiedKey;
 use sha2::{Digest, Sha256};
+use shared::ids::Digest32;
 
 use super::certificate::Certificate;
 use super::pem;
@@ -24,6 +26,8 @@ use crate::net::reach;
 const DIRECTORY: &str = "self-signed";
 /// The key of all certificates. It has a file of its own, because users copy those to other machines.
 const KEY: &str = "private.key";
+/// The certificate whose fingerprint is in the addresses that holders of keys have saved.
+const PINNED: &str = "pinned.crt";
 const DAY: Duration = Duration::from_secs(86_400);
 /// Apple's systems reject a server certificate that is valid for more than 825 days.
 const LIFETIME: Duration = DAY.saturating_mul(820);
@@ -35,6 +39,7 @@ pub(crate) struct SelfSigned {
     storage: Storage,
     key: Box<KeyPair>,
     listener: SocketAddr,
+    pub(super) pinned: Arc<CertifiedKey>,
     /// The oldest first.
     issued: Mutex<Vec<Arc<Issued>>>,
 }
@@ -69,11 +74,17 @@ impl SelfSigned {
         issued.retain(|it| it.certificate.is_valid_for(MIN_REMAINING));
         issued.sort_by_key(|it| (it.certificate.expires().to_unix_duration(), it.path.clone()));
         Ok(Self {
+            pinned: pinned(&storage, &key)?.key,
             storage,
             key: Box::new(key),
             listener,
             issued: Mutex::new(issued),
         })
+    }
+
+    /// Returns the SHA-256 of the pinned certificate.
+    pub(super) fn fingerprint(&self) -> Digest32 {
+        Digest32::of(&self.pinned.cert[0])
     }
 
     /// Returns the certificate at the address that invites have.
@@ -131,6 +142,17 @@ impl Issued {
         let bytes: Vec<String> = digest.iter().map(|byte| format!("{byte:02X}")).collect();
         bytes.join(":")
     }
+}
+
+/// Loads or makes the pinned certificate. Clients compare only its hash, so it needs no address and no renewal.
+fn pinned(storage: &Storage, key: &KeyPair) -> Result<Certificate> {
+    let kept = storage.load(PINNED, pem::certificates)?;
+    if let Some(kept) = kept.and_then(|chain| with_key(chain, key).ok()) {
+        return Ok(kept);
+    }
+    let signed = CertificateParams::new([sdk::PINNED_NAME.to_owned()])?.self_signed(key)?;
+    storage.save_blocking(PINNED, &signed.pem())?;
+    with_key(vec![signed.into()], key)
 }
 
 fn with_key(chain: Vec<CertificateDer<'static>>, key: &KeyPair) -> Result<Certificate> {
@@ -253,6 +275,21 @@ mod tests {
             assert!(started(&data, SCHOOL).certificate.is_valid_for(DAY));
             assert_eq!(fs::read_to_string(&path).unwrap() == old, is_kept);
         }
+    }
+
+    #[test]
+    fn fingerprint_outlasts_addresses_and_renewals_but_not_the_key() {
+        let data = TempDir::new().unwrap();
+        let fingerprint = |address: IpAddr| {
+            let opened = SelfSigned::open(data.path(), (address, 8080).into());
+            opened.unwrap().fingerprint()
+        };
+        let (first, issued) = (fingerprint(SCHOOL), started(&data, SCHOOL));
+        fs::remove_file(&issued.path).unwrap();
+        assert_ne!(started(&data, SCHOOL).fingerprint(), issued.fingerprint());
+        assert_eq!([SCHOOL, HOME].map(fingerprint), [first; 2]);
+        fs::remove_file(issued.path.with_file_name(KEY)).unwrap();
+        assert_ne!(fingerprint(SCHOOL), first);
     }
 
     #[test]

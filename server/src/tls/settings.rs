@@ -23,8 +23,8 @@ settings! {
     TLS_CERT_FILE = "", text("the path of a PEM file", optional) => cert_file: Option<PathBuf>;
     /// Private key of TLS_CERT_FILE, without a passphrase.
     TLS_KEY_FILE = "", text("the path of a PEM file", optional) => key_file: Option<PathBuf>;
-    /// Serves HTTPS at the machine's IP addresses, with a certificate that the server makes and keeps. Browsers warn
-    /// about it. HSTS=auto then sends no header.
+    /// Redirects plain HTTP to HTTPS with a certificate that the server makes and keeps, about which browsers warn.
+    /// Otherwise, a server without another certificate uses that one only for keys and groups.
     TLS_SELF_SIGNED = "false", flag() => is_self_signed: bool;
     /// Second port, which redirects HTTP to HTTPS; auto is 80 if HTTPS is on port 443, and otherwise off.
     TLS_REDIRECT_PORT = "auto", text("auto, off, or a port from 1 to 65535", redirect_port) => redirect_port: RedirectPort;
@@ -45,7 +45,7 @@ pub enum RedirectPort {
 }
 
 impl TlsSettings {
-    /// Whether the server speaks HTTPS.
+    /// Whether the server speaks only HTTPS to other machines.
     pub(crate) const fn is_on(&self) -> bool {
         !self.domains.is_empty() || self.cert_file.is_some() || self.is_self_signed
     }

@@ -85,7 +85,10 @@ async fn terminal_banner_shows_dashboard_key_and_first_invite() {
     let directory = tempfile::tempdir().unwrap();
     let everywhere = [("HOST", "0.0.0.0"), ("LOG_LEVEL", "warn")];
     let mut shown = shown_on_terminal(directory.path(), &everywhere);
-    shown.retain(|line| !line.ends_with("/client, from other devices"));
+    let is_for_others = |line: &str| {
+        line.ends_with("/client, from other devices") || line.starts_with("For keys:    https://")
+    };
+    shown.retain(|line| !is_for_others(line));
     let value = |label: &str| {
         let line = shown.iter().find_map(|line| line.strip_prefix(label));
         line.expect(label).trim().to_owned()
@@ -104,7 +107,7 @@ async fn terminal_banner_shows_dashboard_key_and_first_invite() {
     assert_eq!(shown[5..].join("\n"), qr, "the link as a QR code");
 
     let mut again = shown_on_terminal(directory.path(), &everywhere);
-    again.retain(|line| !line.ends_with("/client, from other devices"));
+    again.retain(|line| !is_for_others(line));
     assert!(!again.contains(&format!("Invite:      {invite}")));
     assert_eq!(again.len(), 5, "no invite that would replace the first");
     let server = Process::start(directory.path(), &[]);

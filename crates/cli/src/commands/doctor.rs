@@ -134,8 +134,8 @@ impl Doctor<'_> {
         let key = match self.may_send_key {
             true => key::check(probe, host, self.key.as_deref(), &self.files),
             false => Err(Finding::fail(
-                "no key is sent to a public address over plain http",
-                "serve https and use that address, or add --allow-plain-http",
+                "no key is sent to another machine over plain http",
+                "use the https address that came with the key, or add --allow-plain-http",
             )),
         };
         let store = match (server::check_store(probe, host), &key) {

@@ -4,8 +4,8 @@ use std::path::{Path, PathBuf};
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
-use http_api::{NetworkLinks, self_signed};
-use sdk::Host;
+use http_api::{Connection, NetworkLinks, self_signed};
+use sdk::{Client, Host};
 use serde::Serialize;
 use setup::qr;
 use shared::group::{GroupName, LOCAL_GROUP};
@@ -73,6 +73,18 @@ pub(super) fn run(args: &InviteArgs) -> Result<(), Failure> {
         .flatten();
     let invite = client.invite_unchecked(&body)?;
     let links = &invite.links;
+    // The response has `network` if the request went to localhost, whose links no other device can open.
+    let network = invite.network.as_ref();
+    let scanned = network.unwrap_or(links);
+    let is_encrypted = scanned.invite_url.starts_with("https:");
+    let fragment = is_encrypted
+        .then(|| fingerprint_fragment(&client))
+        .flatten();
+    // `cluster join` trusts the server by the fingerprint, and browsers ignore it.
+    let pinned = |url: &str| match fragment.as_deref().filter(|_| url.starts_with("https:")) {
+        Some(fragment) => output::one_line(&format!("{url}{fragment}")),
+        None => output::one_line(url),
+    };
     for (label, text) in [
         ("Invite URL", Some(links.invite_url.clone())),
         ("Worker Phrase", invite.phrase_code.clone()),
@@ -84,7 +96,7 @@ pub(super) fn run(args: &InviteArgs) -> Result<(), Failure> {
         ("Group", invite.group.as_ref().map(GroupName::to_string)),
     ] {
         if let Some(text) = text {
-            output::out(&format!("{label}: {}", output::one_line(&text)));
+            output::out(&format!("{label}: {}", pinned(&text)));
         }
     }
     let requested_sec = body.valid_days.map(|days| days.saturating_mul(86_400));
@@ -94,13 +106,10 @@ pub(super) fn run(args: &InviteArgs) -> Result<(), Failure> {
         }
         output::err(&format!("Note: {note}"));
     }
-    // The response has `network` if the request went to localhost, whose links no other device can open.
-    let network = invite.network.as_ref();
     if let Some(links) = network {
-        let url = output::one_line(shortest_url(links));
+        let url = pinned(shortest_url(links));
         output::out(&format!("Network Invite URL: {url}"));
     }
-    let scanned = network.unwrap_or(links);
     let replaced = earlier.as_ref().and_then(|list| {
         list.parsed
             .replaced_by(body.group, body.valid_days.is_some())
@@ -117,14 +126,13 @@ pub(super) fn run(args: &InviteArgs) -> Result<(), Failure> {
         url if is_loopback_url(url) => output::err(&format!(
             "Note: these links open only on this machine. {FOR_OTHER_DEVICES}"
         )),
-        url => output::note(&format!("the link to share is {}", output::one_line(url))),
+        url => output::note(&format!("the link to share is {}", pinned(url))),
     }
     for other in &invite.other_networks {
-        let url = output::one_line(shortest_url(other));
+        let url = pinned(shortest_url(other));
         output::note(&format!("if that link does not open, try {url}"));
     }
-    if earlier.is_some_and(|list| list.parsed.self_signed) && !is_loopback_url(&scanned.invite_url)
-    {
+    if fragment.is_some() {
         output::note(&certificate_warning());
     }
     if args.qr == Some(true) {
@@ -135,6 +143,15 @@ pub(super) fn run(args: &InviteArgs) -> Result<(), Failure> {
         output::out(&format!("QR PNG: {}", written.display()));
     }
     Ok(())
+}
+
+/// Returns the end of the server's address, if that has the fingerprint of a self-signed certificate.
+fn fingerprint_fragment(client: &Client) -> Option<String> {
+    let url = client
+        .get::<Connection>("/api/connection")
+        .ok()?
+        .pinned_url?;
+    Some(url[url.find(self_signed::FINGERPRINT_MARK)?..].to_owned())
 }
 
 /// Returns a note if the server changed the requested lifetime to fit its bounds.

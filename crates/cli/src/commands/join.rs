@@ -2,9 +2,12 @@
 
 use std::io;
 
+use http_api::self_signed::FINGERPRINT_MARK;
+use sdk::{CallError, Host, Http, HttpOptions};
 use shared::caption::DeviceName;
 
 use crate::local::engine::is_root;
+use crate::local::pinned_relay;
 use crate::local::worker_page::{WorkerOptions, WorkerPage, keep_working};
 use crate::terminal::failure::Failure;
 use crate::terminal::{interrupt, output};
@@ -20,7 +23,7 @@ pub(crate) struct JoinArgs {
     /// Name of this device in lists, up to 40 characters [default: the previous one]
     #[arg(long)]
     name: Option<DeviceName>,
-    /// Accept any certificate, such as that of `cluster up --https`. Nothing then proves who the server is
+    /// Accept any certificate, for a link without a fingerprint. Nothing then proves who the server is
     #[arg(long)]
     insecure: bool,
 }
@@ -43,6 +46,7 @@ pub(super) fn run(args: &JoinArgs) -> Result<(), Failure> {
              useradd --system --create-home cluster-worker, then sudo -u cluster-worker cluster join LINK",
         ));
     }
+    let link = &for_browser(link)?;
     interrupt::notice()?;
     let unusable = |error: io::Error| {
         Failure::message(format!(
@@ -72,4 +76,20 @@ pub(super) fn run(args: &JoinArgs) -> Result<(), Failure> {
         return Ok(());
     }
     ended
+}
+
+/// Returns the link that the browser opens. One with a fingerprint leads through a relay that checks it.
+fn for_browser(link: &str) -> Result<String, Failure> {
+    let Some((page, _)) = link.split_once(FINGERPRINT_MARK) else {
+        return Ok(link.to_owned());
+    };
+    let host = Host::typed(link)?;
+    let fingerprint = host.fingerprint().expect("the link has one");
+    // The browser would report another certificate only as a closed connection.
+    let reached = Http::new(host.clone(), &HttpOptions::default()).get("/health", &[]);
+    reached.map_err(CallError::from)?;
+    let origin = pinned_relay::start(&host, fingerprint)
+        .map_err(|error| Failure::message(format!("Cannot listen on loopback: {error}")))?;
+    let path = page.splitn(4, '/').nth(3).unwrap_or_default();
+    Ok(format!("{origin}/{path}"))
 }

@@ -7,11 +7,11 @@ mod name_list;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use http_api::{Connection, KeyCreated, KeyList, KeyRole, KeyRow, parse_key_name};
+use http_api::{Connection, KeyCreated, KeyList, KeyRole, KeyRow, parse_key_name, self_signed};
 use sdk::views::WithJson;
 use sdk::{CallError, Client};
 
-use crate::commands::invite::{FOR_OTHER_DEVICES, is_loopback_url};
+use crate::commands::invite::{FOR_OTHER_DEVICES, certificate_warning, is_loopback_url};
 use crate::listing::{self, ListArgs};
 use crate::terminal::failure::Failure;
 use crate::terminal::key_column::key_name;
@@ -198,17 +198,29 @@ fn new_names(typed: &[String], existing: &[KeyRow]) -> Result<Vec<String>, Failu
 fn print_how_to_sign_in(client: &Client, who: &str) {
     let url = match client.get::<Connection>("/api/connection") {
         // Behind a proxy that it does not trust, the server knows its address less well than this client.
-        Ok(it) if it.is_public_url || client.host().is_here() => it.network_url.unwrap_or(it.url),
-        Ok(_) | Err(_) => client.host().to_string(),
+        Ok(it) if it.is_public_url || client.host().is_here() => it.address_for_keys().to_owned(),
+        Ok(Connection {
+            pinned_url: Some(url),
+            ..
+        }) if client.host().is_plain() => url,
+        Ok(_) | Err(_) => client.host().address(),
     };
     let url = output::one_line(&url);
     output::err(&format!(
-        "{who} signs in at {url}/client, or runs `cluster login --host {url}`."
+        "{who} signs in at {}, or runs `cluster login --host {url}`.",
+        self_signed::dashboard_of(&url)
     ));
     if is_loopback_url(&url) {
         output::err(&format!(
             "Note: that address opens only on this machine. {FOR_OTHER_DEVICES}"
         ));
+    } else if url.contains(self_signed::FINGERPRINT_MARK) {
+        output::err(&format!("Note: {}", certificate_warning()));
+    } else if url.starts_with("http:") {
+        output::err(
+            "Note: that address is not encrypted, so the command and the clients refuse to send a key to it. Let its \
+             proxy serve HTTPS.",
+        );
     }
 }
 

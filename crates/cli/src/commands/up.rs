@@ -52,7 +52,7 @@ pub(crate) struct UpArgs {
     /// Listen on 127.0.0.1 only, so that no other device can connect directly [env: CLUSTER_LOCAL_ONLY]
     #[arg(long, env = "CLUSTER_LOCAL_ONLY", hide_env = true, value_parser = clap::builder::FalseyValueParser::new())]
     local_only: bool,
-    /// Serve devices on this network over HTTPS, with a self-signed certificate about which their browsers warn once
+    /// Invite all devices on this network over HTTPS, as keys and groups are anyway, with a self-signed certificate about which their browsers warn once
     #[arg(long, conflicts_with_all = ["tunnel", "public_url"])]
     https: bool,
     /// Let devices on any network join, through a Cloudflare quick tunnel. Needs the program cloudflared
@@ -258,19 +258,31 @@ fn run_worker(
 
 /// Lets later commands find the cluster, and shows the user how to reach it.
 fn publish(server: &Server, data: &DataDir, links: &Links) -> Option<ConnectionFile> {
-    let published = ConnectionFile::publish(&Account::new(&server.host, &server.key));
+    let own_address = links.own_address(server);
+    let published = ConnectionFile::publish(&Account {
+        host: own_address.clone(),
+        ..Account::new(&server.host, &server.key)
+    });
+    if let Some((address, certificate)) = links.pinned.as_ref().zip(server.certificate.as_ref()) {
+        print_encrypted_access(address, certificate);
+    }
     // The links come last, because the code alone nearly fills a terminal of 24 lines.
     if let Some(invite) = &links.invite {
         invite.print();
     }
     output::out(&format!("Dashboard: {}", links.dashboard));
     output::out(&format!("Data:      {}", data.path().display()));
-    if let Some(certificate) = &server.certificate {
-        print_certificate(certificate, links);
+    if server.certificate.is_some()
+        && links
+            .invite
+            .as_ref()
+            .is_some_and(links::Invite::is_direct_https)
+    {
+        output::err(&format!("Note: {}", certificate_warning()));
     }
     let variables = format!(
-        "CLUSTER_HOST={} and CLIENT_API_KEY={}",
-        server.host, server.key
+        "CLUSTER_HOST={own_address} and CLIENT_API_KEY={}",
+        server.key
     );
     let note = match &published {
         Ok(Some(_)) => settings::overriding_local_cluster(),
@@ -288,15 +300,13 @@ fn publish(server: &Server, data: &DataDir, links: &Links) -> Option<ConnectionF
     published.ok().flatten()
 }
 
-fn print_certificate(certificate: &CertificateFile, links: &Links) {
+fn print_encrypted_access(address: &str, certificate: &CertificateFile) {
     let CertificateFile { fingerprint, path } = certificate;
+    output::out(&format!("For keys:  {address} (on other machines)"));
     output::out(&format!(
-        "Cert file: {path} (other machines' commands need a copy in SSL_CERT_FILE)"
+        "Cert file: {path} (the certificate that browsers get)"
     ));
     output::out(&format!("SHA-256:   {fingerprint} (its fingerprint)"));
-    if (links.invite.as_ref()).is_some_and(|it| it.is_for_this_network) {
-        output::err(&format!("Note: {}", certificate_warning()));
-    }
 }
 
 fn print_ready(args: &UpArgs, data: &DataDir, links: &Links, worker_error: Option<&str>) {

@@ -53,7 +53,7 @@ impl Account {
     /// Returns the key only if it was saved for `host`.
     pub(crate) fn key_for(self, host: &Host) -> Option<String> {
         let kept: Option<Host> = self.host.parse().ok();
-        kept.is_some_and(|kept| kept.as_str() == host.as_str())
+        kept.is_some_and(|kept| kept.address() == host.address())
             .then_some(self.key)
     }
 

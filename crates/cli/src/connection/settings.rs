@@ -23,7 +23,7 @@ pub(crate) struct ServerArgs {
     /// API key or its mnemonic (required) [env: CLIENT_API_KEY] [default: the one saved by `cluster login`, else that of `cluster up`]
     #[arg(long, num_args = 0..=1, default_missing_value = "true", value_name = "KEY")]
     pub(crate) client_token: Option<String>,
-    /// Send the key over plain HTTP also to a public address; `cluster login` saves this choice [env: CLUSTER_ALLOW_PLAIN_HTTP=1]
+    /// Send the key over plain HTTP also to another machine; `cluster login` saves this choice [env: CLUSTER_ALLOW_PLAIN_HTTP=1]
     #[arg(long)]
     allow_plain_http: bool,
 }
@@ -65,7 +65,7 @@ impl ServerArgs {
         Ok(Client::new(host, &key).on_rate_limit(report_rate_limit))
     }
 
-    /// Whether the flag, the environment or the login for `host` allows plain HTTP to a public address.
+    /// Whether the flag, the environment or the login for `host` allows plain HTTP to another machine.
     pub(crate) fn allows_plain_http(&self, host: &Host) -> bool {
         let is_saved = |login: Account| login.allows_plain_http && login.key_for(host).is_some();
         self.allow_plain_http
@@ -79,9 +79,8 @@ impl ServerArgs {
             return Ok(());
         }
         Err(Failure::usage(format!(
-            "The key was not sent, because {host} is not encrypted, and not known to be on a private network. Use \
-             --host {}, or add --allow-plain-http if others on the way may read the key",
-            host.secure()
+            "The key was not sent, because {host} is not encrypted. Use the https:// address that came with the key, \
+             which the dashboard's \"Keys\" shows too, or add --allow-plain-http if others on the way may read the key"
         )))
     }
 
@@ -116,10 +115,10 @@ impl ServerArgs {
 /// `--host`, else the environment, else the login, else the local cluster unless `key` belongs to another server.
 fn host(flag: Option<&str>, key: Option<&str>) -> Result<Host, Failure> {
     if let Some(host) = flag {
-        return Ok(Host::typed(host)?);
+        return with_saved_fingerprint(host);
     }
     if let Some(host) = host_variable()? {
-        return Ok(Host::typed(&host)?);
+        return with_saved_fingerprint(&host);
     }
     let account = match (Account::read()?, connection_file::running()) {
         (Some(login), Some(local)) if login.host != local.host => {
@@ -129,6 +128,15 @@ fn host(flag: Option<&str>, key: Option<&str>) -> Result<Host, Failure> {
         (None, local) => local.filter(|local| key.is_none_or(|key| key == local.key)),
     };
     Ok(account.map_or_else(|| Ok(Host::default()), |it| Host::typed(&it.host))?)
+}
+
+/// Parses an address. One without a fingerprint gets that of the login for the same address.
+fn with_saved_fingerprint(typed: &str) -> Result<Host, Failure> {
+    let host = Host::typed(typed)?;
+    let login = Account::read().ok().flatten();
+    let saved = login.and_then(|it| it.host.parse::<Host>().ok());
+    let saved = saved.filter(|it| it.fingerprint().is_some() && it.as_str() == host.address());
+    Ok(saved.unwrap_or(host))
 }
 
 fn host_variable() -> Result<Option<String>, Failure> {
@@ -148,8 +156,8 @@ fn ambiguous(login: &Host, local: &str) -> Failure {
 /// Returns the ` --host` flag that a suggested command needs to reach `server`, or "" if that is the default.
 pub(crate) fn same_server(server: &Host) -> String {
     match given_key(None).and_then(|key| host(None, key.as_deref())) {
-        Ok(default) if default.as_str() == server.as_str() => String::new(),
-        Ok(_) | Err(_) => format!(" --host {server}"),
+        Ok(default) if default.address() == server.address() => String::new(),
+        Ok(_) | Err(_) => format!(" --host {}", server.address()),
     }
 }
 
@@ -167,7 +175,7 @@ pub(crate) fn overriding_local_cluster() -> Option<String> {
         Ok(other) => other,
         Err(failure) => return Some(failure.into_text()),
     };
-    (other.as_str() != local.host).then(|| {
+    (other.address() != local.host).then(|| {
         format!(
             "commands and clients still use {other}. For this cluster, add --host {0} or set CLUSTER_HOST={0}",
             local.host

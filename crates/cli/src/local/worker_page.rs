@@ -147,8 +147,8 @@ impl<'o> WorkerPage<'o> {
         opened.map_err(|error| {
             let mut text = format!("The browser cannot open the worker page: {error}");
             if text.contains("ERR_CERT_AUTHORITY_INVALID") {
-                text += ". If the server was started with `cluster up --https`, add --insecure to accept its \
-                    self-signed certificate. That encrypts the traffic, but does not prove who the server is";
+                text += ". If it is self-signed, use the link that `cluster invite` prints, which ends in #sha256=…, \
+                    or add --insecure. That encrypts the traffic, but does not prove who the server is";
             }
             PageError::Transient(Failure::message(text))
         })?;

@@ -127,8 +127,8 @@ fn self_signed_certificate_is_reported() {
     assert_server_fails(
         &format!("https://127.0.0.1:{}", over_tls(IsCa::NoCa)),
         "its certificate is not signed by a certificate authority (CA) that this machine trusts",
-        "for `cluster up --https`, copy the certificate file that it names to this machine, and set SSL_CERT_FILE \
-         to the copy. Otherwise let the proxy send the whole chain (fullchain.pem) of a public authority such as Let's \
+        "for `cluster up`, use the whole address that it prints for keys, which ends in #sha256=…. \
+         Otherwise let the proxy send the whole chain (fullchain.pem) of a public authority such as Let's \
          Encrypt; a private CA must be trusted by every device, here by `update-ca-certificates` or \
          SSL_CERT_FILE",
     );

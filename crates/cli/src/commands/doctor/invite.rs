@@ -36,6 +36,7 @@ pub(super) fn check(probe: &Probe, host: &Host, given: Option<&str>, info: &Serv
     let Some(given) = given else {
         return Finding::skipped("pass one with --invite to check it");
     };
+    let given = given.split('#').next().unwrap_or_default();
     let token = match token(probe, host, given) {
         Ok(token) => token,
         Err(finding) => return finding,

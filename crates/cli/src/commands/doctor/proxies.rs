@@ -359,6 +359,7 @@ mod tests {
                 url: self.url.into(),
                 is_public_url: false,
                 network_url: None,
+                pinned_url: None,
                 forwarded: Some(self.lines[index])
                     .filter(|line| !line.is_empty())
                     .map(|line| (FORWARDED_FOR.into(), line.into()))

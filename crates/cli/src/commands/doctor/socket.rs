@@ -9,7 +9,6 @@ use std::sync::Arc;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
-use rustls::pki_types::ServerName;
 use rustls::{ClientConfig, ClientConnection, StreamOwned};
 use sdk::{Host, Proxy};
 use shared::wire::SUBPROTOCOL;
@@ -245,7 +244,7 @@ fn connect_tls(
         Some(error) => tls_failed(host, error),
         None => interrupted(host, &error),
     };
-    let name = ServerName::try_from(host.name().to_owned()).map_err(|error| failed(&error))?;
+    let name = sdk::tls_name(host).map_err(|error| failed(&error))?;
     let session = ClientConnection::new(Arc::new(trusted), name);
     let mut session = session.map_err(|error| failed(&error))?;
     session

@@ -1,6 +1,6 @@
 //! The links of a local cluster, and how they are shown.
 
-use http_api::{InviteCreated, InviteRequest};
+use http_api::{Connection, InviteCreated, InviteRequest};
 use sdk::{Client, PublicUrl};
 use serde_json::json;
 use setup::qr;
@@ -18,6 +18,8 @@ pub(super) struct Links {
     /// address bar.
     pub(super) dashboard: String,
     pub(super) local_invite: String,
+    /// The address with a fingerprint for holders of keys; `None` behind a tunnel or proxy, and without a certificate.
+    pub(super) pinned: Option<String>,
     /// `None` if other devices cannot reach this machine.
     pub(super) invite: Option<Invite>,
 }
@@ -56,7 +58,9 @@ impl Links {
             (None, Some(it)) => (it.short_invite_url.unwrap_or(it.invite_url), true),
             (None, None) => (invite.short_invite_url.unwrap_or(invite.invite_url), false),
         };
+        let connection: Connection = client.get("/api/connection")?;
         Ok(Self {
+            pinned: connection.pinned_url.filter(|_| tunnel.is_none()),
             dashboard: format!("{}/client#key={}", server.host, server.key),
             // The server's own links have its domain or public address, if there is one.
             local_invite: format!("{}/{path}", server.host),
@@ -68,9 +72,21 @@ impl Links {
             }),
         })
     }
+
+    /// Returns the address for this machine's commands and clients. A server that does not listen on loopback gets
+    /// their key only inside TLS.
+    pub(super) fn own_address(&self, server: &Server) -> String {
+        let pinned = self.pinned.clone().filter(|_| !server.host.is_here());
+        pinned.unwrap_or_else(|| server.host.to_string())
+    }
 }
 
 impl Invite {
+    /// Whether it leads to the server's own HTTPS, which is self-signed if the server has made a certificate.
+    pub(super) fn is_direct_https(&self) -> bool {
+        self.is_for_this_network && self.link.starts_with("https:")
+    }
+
     /// Prints the QR code and the links.
     pub(super) fn print(&self) {
         let devices = match self.is_for_this_network {
@@ -95,7 +111,7 @@ impl Invite {
 pub(super) fn print_json(server: &Server, links: &Links, worker_error: Option<&str>) {
     let invite = links.invite.as_ref().map(|it| it.link.as_str());
     let ready = json!({
-        "url": server.host.as_str(),
+        "url": links.own_address(server),
         "key": server.key,
         "dashboardUrl": links.dashboard,
         "inviteUrl": invite,

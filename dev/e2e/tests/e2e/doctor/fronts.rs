@@ -303,7 +303,7 @@ fn squid_blocking_websocket_tunnel_is_diagnosed() {
         fs::write("/etc/squid.conf", SQUID).unwrap();
         let _proxy = start("squid", &["-N", "-f", "/etc/squid.conf"], 3128);
         let named = [("HTTP_PROXY", "http://127.0.0.1:3128")];
-        let report = doctor_with(&host, &[], &named).unwrap();
+        let report = doctor_with(&host, &["--allow-plain-http"], &named).unwrap();
         let (line, fix) = report.lines_of("websocket");
         assert!(
             line.starts_with(&format!(

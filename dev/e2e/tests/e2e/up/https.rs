@@ -30,7 +30,7 @@ fn certificate_file(up: &Up) -> &Path {
 }
 
 #[test]
-fn own_commands_need_nothing_and_others_need_the_certificate() -> Result<()> {
+fn own_commands_need_nothing_and_others_need_the_fingerprint_or_the_certificate() -> Result<()> {
     let home = Home::new()?;
     let up = Up::start(home.command("up --https --no-worker"))?;
     let certificate = CertificateDer::from_pem_file(certificate_file(&up))?;
@@ -47,7 +47,7 @@ fn own_commands_need_nothing_and_others_need_the_certificate() -> Result<()> {
         let words = format!("{command} --host {secure}");
         let (has_succeeded, printed) = from_elsewhere(&up, &words, None)?;
         assert!(!has_succeeded, "{printed}");
-        assert!(printed.contains("SSL_CERT_FILE to the copy"), "{printed}");
+        assert!(printed.contains("ends in #sha256="), "{printed}");
         let (has_succeeded, printed) = from_elsewhere(&up, &words, Some(certificate_file(&up)))?;
         assert!(has_succeeded, "{printed}");
     }
@@ -57,13 +57,14 @@ fn own_commands_need_nothing_and_others_need_the_certificate() -> Result<()> {
     let words = format!("workers --host {secure}");
     let (has_succeeded, printed) = from_elsewhere(&up, &words, Some(certificate_file(&other)))?;
     assert!(!has_succeeded, "{printed}");
-    assert!(printed.contains("SSL_CERT_FILE to the copy"), "{printed}");
+    assert!(printed.contains("ends in #sha256="), "{printed}");
     assert!(home.fails("up --https --tunnel").contains("--tunnel"));
     Ok(())
 }
 
 #[test]
-fn headless_machine_joins_only_if_it_accepts_the_certificate() -> Result<()> {
+fn headless_machine_joins_only_with_the_fingerprint_or_if_it_accepts_any_certificate() -> Result<()>
+{
     let (home, volunteer) = (Home::new()?, Home::new()?);
     let up = Up::start(home.command("up --https --no-worker"))?;
     let link = up.after("machine, open").replace("http:", "https:");
@@ -72,18 +73,33 @@ fn headless_machine_joins_only_if_it_accepts_the_certificate() -> Result<()> {
     if devenv::is_root() {
         chown(volunteer.at(""), Some(NOBODY), Some(NOBODY))?;
     }
-    let join = |words: &str| {
+    let join = |words: &str, link: &str| {
         let mut command = volunteer.command_of(program.clone(), &format!("{words} {link}"));
         if devenv::is_root() {
             command.uid(NOBODY).gid(NOBODY);
         }
         command
     };
-    let refusal = String::from_utf8(join("join").output()?.stderr)?;
+    let refusal = String::from_utf8(join("join", &link).output()?.stderr)?;
     assert!(refusal.contains("add --insecure"), "{refusal}");
-    let mut joined = OwnedProcess::spawn(&mut join("join --insecure --threads 1"))?;
-    assert!(home.run("submit --a 2 --b 40").contains("42"));
-    assert!(joined.stop(LIMIT)?.success());
+    let other = format!("{link}#sha256={}", "0".repeat(64));
+    let refusal = String::from_utf8(join("join", &other).output()?.stderr)?;
+    assert!(
+        refusal.contains("does not have the fingerprint"),
+        "{refusal}"
+    );
+    let pinned = format!(
+        "{link}#{}",
+        up.after("For keys:").split_once('#').unwrap().1
+    );
+    for (words, link) in [
+        ("join --threads 1", &pinned),
+        ("join --insecure --threads 1", &link),
+    ] {
+        let mut joined = OwnedProcess::spawn(&mut join(words, link))?;
+        assert!(home.run("submit --a 2 --b 40").contains("42"));
+        assert!(joined.stop(LIMIT)?.success());
+    }
     Ok(())
 }
 
