@@ -2,7 +2,7 @@
 
 import { ClusterError, errorOf } from './errors.ts';
 import type { Http } from './http.ts';
-import { type Item, type Part, itemOf, partsOf } from './items.ts';
+import { type Item, type Part, itemOf, partsOf, submitAll } from './items.ts';
 import type { Draft } from './programs.ts';
 import { type Row, outcomeOf } from './results.ts';
 import type { NextStream } from './seeds.ts';
@@ -112,10 +112,10 @@ export class Batch {
         calls = calls.filter((call) => !call.isSettled);
         return upload(calls);
       });
-      for (const part of parts) {
+      await submitAll(this.#http, parts, async (part) => {
         await this.#start(part, calls.slice(0, part.items.length));
         calls.splice(0, part.items.length);
-      }
+      });
     } catch (error) {
       this.#fail(calls, error);
     }

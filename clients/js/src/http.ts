@@ -7,8 +7,10 @@
 import { ClusterError, withSetting } from './errors.ts';
 import { quoteLongIntegers } from './integers.ts';
 import { WaitNotices } from './notices.ts';
+import { type Fetch, OTHER_CERTIFICATE, splitFingerprint } from './pinning.ts';
 import { checkEncryption } from './plain-http.ts';
 import { SecretSearch } from './secrets.ts';
+import { fetchFor } from './transport.ts';
 import { Backoff, Semaphore, LinkedAbort, sleep, throwIfAborted } from './waiting.ts';
 
 /** The client submits work only to a server with the same `apiRevision`. */
@@ -20,6 +22,8 @@ const RESPONSE_LIMIT_MS = 60_000;
 const MAX_SILENCE_MS = 45_000;
 /** Those from 520 are Cloudflare's, for an unavailable origin or tunnel. */
 const TRANSIENT_STATUSES = new Set([408, 425, 429, 502, 503, 504, 520, 521, 522, 523, 524, 530]);
+/** A proxy that rejects a request of this size would reject single calls too. */
+const MIN_PROXY_LIMIT_BYTES = 16 << 10;
 /** Node's codes for certificates that it rejects. */
 const BAD_CERTIFICATE = /CERT|^UNABLE_TO_VERIFY_LEAF_SIGNATURE$/;
 
@@ -77,7 +81,10 @@ export class Http {
   readonly notices = new WaitNotices();
   /** Refuses code and data with a secret. `storage.ts` applies it to request bodies. */
   readonly secrets: SecretSearch;
+  /** The most bytes in one request of an upload, or of a batch of calls. A proxy's 413 lowers it. */
+  maxRequestBytes = Infinity;
   readonly #base: string;
+  readonly #fetch: Fetch;
   /** The authentication headers. */
   readonly #authHeaders: Readonly<Record<string, string>>;
   #hasResponded = false;
@@ -99,6 +106,7 @@ export class Http {
     this.#maySendKey = allowPlainHttp;
     this.secrets = new SecretSearch(key, allowedSecrets);
     this.#base = baseOf(address);
+    this.#fetch = fetchFor(splitFingerprint(address)[1]);
     this.#authHeaders = authHeadersOf(address, key);
     if (!/^[\x20-\x7e]+$/.test(key)) {
       throw new TypeError('The key contains invalid characters: copy it from CLIENT_API_KEY again');
@@ -228,6 +236,17 @@ export class Http {
     }
   }
 
+  /**
+   * Whether a proxy has rejected a request of `bytes` as too large, and later ones will be smaller. The server's own 413
+   * has a message, and concerns the whole file.
+   */
+  learnsLimit(error: unknown, bytes: number): boolean {
+    const isLimit = error instanceof ClusterError && error.status === 413 && !(error instanceof RefusedError);
+    if (!isLimit || bytes <= MIN_PROXY_LIMIT_BYTES) return false;
+    this.maxRequestBytes = Math.min(this.maxRequestBytes, Math.max(MIN_PROXY_LIMIT_BYTES, bytes >>> 2));
+    return true;
+  }
+
   /** Runs `attempt`, and retries transient errors with backoff. */
   async #retry<T>(request: Request, attempt: () => Promise<T>): Promise<T> {
     // A server of another revision might ignore a field, even a job's group.
@@ -257,7 +276,7 @@ export class Http {
     const { method = 'GET', path, headers, body = null } = request;
     if (!this.#maySendKey) await checkEncryption(this.#base);
     this.#maySendKey = true;
-    const response = await fetch(this.#base + path, {
+    const response = await this.#fetch(this.#base + path, {
       method,
       headers: { ...headers, ...this.#authHeaders, 'api-revision': String(API_REVISION) },
       body,
@@ -282,6 +301,10 @@ export class Http {
   }
 
   #notUnderstood(status: number, response?: Response): ClusterError {
+    if (status === 413) {
+      const problem = `The request is larger than the proxy in front of ${this.#base} allows (status 413)`;
+      return new ClusterError(`${problem}. Raise the proxy's limit, or send smaller arguments`, { status });
+    }
     const text = `${this.#base} answered with status ${String(status)}, but not as a cluster server does`;
     const advice =
       response?.redirected === true
@@ -293,11 +316,15 @@ export class Http {
   #unreachable(cause: unknown): ClusterError {
     const { message, code } = networkError(cause);
     const why = message || code;
-    const advice = BAD_CERTIFICATE.test(code)
-      ? 'For a private CA or `cluster up --https`, set NODE_EXTRA_CA_CERTS to a copy of its certificate'
-      : 'Is the server running? Set CLUSTER_HOST to its address';
-    return new ClusterError(`Cannot reach ${this.#base}: ${why}. ${advice}`, { cause });
+    return new ClusterError(`Cannot reach ${this.#base}: ${why}. ${adviceFor(code)}`, { cause });
   }
+}
+
+function adviceFor(code: string): string {
+  if (code === OTHER_CERTIFICATE) return "Another machine may have that address now: ask the server's operator for the current one";
+  if (!BAD_CERTIFICATE.test(code)) return 'Is the server running? Set CLUSTER_HOST to its address';
+  const pinned = 'For `cluster up`, use the whole address that it prints for keys, which ends in #sha256=…';
+  return `${pinned}. For a private CA, set NODE_EXTRA_CA_CERTS to a copy of its certificate`;
 }
 
 function networkError(error: unknown): { message: string; code: string } {

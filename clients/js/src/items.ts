@@ -71,6 +71,7 @@ export async function partsOf(
   const parts: Part[] = [];
   let part = { items: [] as string[], bytes: Infinity, files: 0 };
   let used = 0;
+  const maxBytes = Math.min(MAX_JOB_BYTES, http.maxRequestBytes);
   for (const { json, buffers, stream } of items) {
     const own = hashes.slice(used, (used += buffers.length));
     let text = own.length === 0 ? json : json.replace(pattern, (_, index) => String(own[Number(index)]));
@@ -86,7 +87,7 @@ export async function partsOf(
       text = `${head}${text}}`;
       size += head.length + 1;
     }
-    if (part.bytes + size > MAX_JOB_BYTES || part.items.length === MAX_JOB_ITEMS || part.files >= MAX_JOB_FILES) {
+    if (part.bytes + size > maxBytes || part.items.length === MAX_JOB_ITEMS || part.files >= MAX_JOB_FILES) {
       part = { items: [], bytes: 0, files: 0 };
       parts.push({ items: part.items, submission: { fields, files } });
     }
@@ -95,4 +96,18 @@ export async function partsOf(
     part.files += own.length;
   }
   return parts;
+}
+
+/** Submits the parts in their order. One that is too large for a proxy is submitted in halves. */
+export async function submitAll(http: Http, parts: readonly Part[], submit: (part: Part) => Promise<void>): Promise<void> {
+  for (const part of parts) {
+    try {
+      await submit(part);
+    } catch (error) {
+      const { items } = part;
+      if (items.length < 2 || !http.learnsLimit(error, items.reduce((sum, it) => sum + it.length, 0))) throw error;
+      const halves = [items.slice(0, items.length >>> 1), items.slice(items.length >>> 1)];
+      await submitAll(http, halves.map((half) => ({ ...part, items: half })), submit);
+    }
+  }
 }

@@ -8,7 +8,7 @@
 
 import { ChunkResults } from './chunk-results.ts';
 import type { Http } from './http.ts';
-import { type Item, itemOf, partsOf } from './items.ts';
+import { type Item, itemOf, partsOf, submitAll } from './items.ts';
 import type { Draft } from './programs.ts';
 import type { NextStream } from './seeds.ts';
 import type { Session } from './session.ts';
@@ -180,16 +180,21 @@ export async function* mapped<Result>(
     if (chunk === null) return { jobs: 0, bytes: 0 };
     const parts = await partsOf(http, chunk.items, (await (program ??= draft())).with({}), stop.signal);
     let { offset } = chunk;
-    for (const part of parts) {
+    let jobs = 0;
+    await submitAll(http, parts, async (part) => {
       const job = new ChunkResults(http, session, part, offset, stop.signal);
       open.push(job);
-      await job.accepted;
+      await job.accepted.catch((error: unknown) => {
+        open.splice(open.indexOf(job), 1);
+        throw error;
+      });
       offset += part.items.length;
-    }
+      jobs += 1;
+    });
     aheadBytes += chunk.bytes;
     const hasMoreOfArray = Array.isArray(items) && offset < items.length;
     if (hasMoreOfArray && queued === 1 && aheadBytes < MAX_AHEAD_BYTES && !stop.signal.aborted) add(true);
-    return { jobs: parts.length, bytes: chunk.bytes };
+    return { jobs, bytes: chunk.bytes };
   };
   /** The number of chunks in `ahead` that are not submitted yet. */
   let queued = 0;

@@ -1,56 +1,84 @@
-/** Uploads that continue after a broken or stalled connection. The repository's `docs/API.md` has the protocol. */
+/** Uploads that continue after a broken connection or in a later run. The repository's `docs/API.md` has the protocol. */
 
 import { ClusterError } from './errors.ts';
 import { type Http, type Request, randomId } from './http.ts';
 import { Backoff, LinkedAbort, sleep, throwIfAborted } from './waiting.ts';
 
-/** A body up to this size is sent again after a failure, and no piece is made smaller. */
+/** A body up to this size is sent again after a failure, and no failure makes a piece smaller. */
 const MIN_PIECE_BYTES = 256 << 10;
 /** `fetch` does not tell how a request's body advances, so the server is asked at this interval. */
 const WATCH_MS = 15_000;
-/** A piece has stalled after this many such intervals without progress, and one more for each failure in a row. */
+/** A piece that has begun to arrive has stalled after this many such intervals without progress. */
 const STALL_WATCHES = 3;
-/** The longest delay of a timer. A piece needs no timeout besides its watch. */
+/** The longest delay of a timer. A piece needs no timeout besides its watch, and that of its connection. */
 const NO_LIMIT_MS = 2 ** 31 - 1;
+/** The pause while another process is sending the same body. */
+const SHARED_PAUSE_MS = 500;
 
+type Bytes = Uint8Array<ArrayBuffer>;
 /** The response to the last request of an upload, or to an earlier one. */
 type Progress = { readonly hash: string } | { readonly offset: number };
 
-/** Sends everything in one request, and the rest in pieces if that fails. Returns the hash of the stored file. */
-export async function sendFile(http: Http, request: Request, body: Uint8Array<ArrayBuffer>): Promise<string> {
-  if (body.length <= MIN_PIECE_BYTES) return ((await http.request({ ...request, body })) as { hash: string }).hash;
-  let backoff = new Backoff(http.retryMs);
-  for (let id = randomId(), offset = 0, piece = body.length, failures = 0; ; ) {
-    const named = { ...request, headers: { ...request.headers, 'upload-id': id, 'upload-length': String(body.length) } };
-    const part = body.subarray(offset, offset + piece);
-    const sent = await sendPiece(http, named, offset, part, STALL_WATCHES + failures);
-    const progress = sent ?? ((await http.request(named)) as Progress);
-    if ('hash' in progress) return progress.hash;
-    const arrived = progress.offset - offset;
-    if (arrived > 0) {
-      piece = arrived === part.length ? 2 * piece : Math.max(MIN_PIECE_BYTES, arrived);
-      [offset, failures, backoff] = [progress.offset, 0, new Backoff(http.retryMs)];
-      continue;
+/**
+ * Sends all that the server lacks in one request, or in pieces if that fails. Returns the hash of the stored file. With
+ * the SHA-256 of `body` as its `id`, any process can continue the upload.
+ */
+export async function sendFile(http: Http, request: Request, body: Bytes, id = randomId()): Promise<string> {
+  if (body.length <= Math.min(MIN_PIECE_BYTES, http.maxRequestBytes)) {
+    try {
+      return ((await http.request({ ...request, body })) as { hash: string }).hash;
+    } catch (error) {
+      if (!http.learnsLimit(error, body.length)) throw error;
     }
-    // A proxy may pass on only whole requests.
-    if (arrived === 0 && sent === undefined) piece = Math.max(MIN_PIECE_BYTES, part.length >>> 2);
-    // The server has lost the start, or another of its nodes has responded.
-    else [id, offset, piece] = [randomId(), 0, body.length];
-    failures += 1;
-    const pause = backoff.next();
-    if (pause === null) throw new ClusterError('The upload of a file keeps breaking off');
-    await sleep(pause, request.signal);
+  }
+  for (const backoff = new Backoff(http.retryMs); ; id = randomId()) {
+    const named = { ...request, headers: { ...request.headers, 'upload-id': id, 'upload-length': String(body.length) } };
+    const hash = await sendPieces(http, named, body);
+    if (hash !== undefined) return hash;
+    await pause(backoff, request.signal);
   }
 }
 
+/** Returns nothing if the server has lost the start, or another of its nodes has responded. */
+async function sendPieces(http: Http, named: Request, body: Bytes): Promise<string | undefined> {
+  let progress = (await http.request(named)) as Progress;
+  for (let piece = body.length, backoff = new Backoff(http.retryMs); 'offset' in progress; ) {
+    const { offset } = progress;
+    const part = body.subarray(offset, offset + Math.min(piece, http.maxRequestBytes));
+    let sent: Progress | undefined;
+    try {
+      sent = await sendPiece(http, named, offset, part);
+    } catch (error) {
+      if (http.learnsLimit(error, part.length)) continue;
+      throw error;
+    }
+    progress = sent ?? ((await http.request(named)) as Progress);
+    if ('hash' in progress) break;
+    const arrived = progress.offset - offset;
+    if (arrived > 0) {
+      backoff = new Backoff(http.retryMs);
+      if (arrived === part.length) piece *= 2;
+      else if (sent === undefined) piece = Math.max(MIN_PIECE_BYTES, arrived);
+      else await sleep(SHARED_PAUSE_MS, named.signal);
+    } else if (arrived === 0 && sent === undefined) {
+      // A proxy may pass on only whole requests.
+      piece = Math.max(MIN_PIECE_BYTES, part.length >>> 2);
+      await pause(backoff, named.signal);
+    } else {
+      return undefined;
+    }
+  }
+  return progress.hash;
+}
+
+async function pause(backoff: Backoff, signal: AbortSignal | undefined): Promise<void> {
+  const ms = backoff.next();
+  if (ms === null) throw new ClusterError('The upload of a file keeps breaking off');
+  await sleep(ms, signal);
+}
+
 /** Returns nothing if the connection breaks or stalls, or the server is unavailable. */
-async function sendPiece(
-  http: Http,
-  named: Request,
-  offset: number,
-  body: Uint8Array<ArrayBuffer>,
-  stallWatches: number,
-): Promise<Progress | undefined> {
+async function sendPiece(http: Http, named: Request, offset: number, body: Bytes): Promise<Progress | undefined> {
   const link = new LinkedAbort(named.signal);
   const once = { ...named, signal: link.signal, isSingleAttempt: true };
   let [reached, idleWatches] = [offset, 0];
@@ -59,8 +87,9 @@ async function sendPiece(
     if (progress !== undefined && 'offset' in progress && progress.offset > reached) [reached, idleWatches] = [progress.offset, 0];
   };
   const watch = setInterval(() => {
-    idleWatches += 1;
-    if (idleWatches > stallWatches) link.abort(new DOMException('The upload has stalled', 'TimeoutError'));
+    // Behind a proxy that buffers requests, the server sees nothing of a healthy piece until its end.
+    if (reached > offset) idleWatches += 1;
+    if (idleWatches > STALL_WATCHES) link.abort(new DOMException('The upload has stalled', 'TimeoutError'));
     else void check();
   }, WATCH_MS);
   try {

@@ -1,5 +1,6 @@
 /** Discovery of the server's address and API key: from arguments, the environment, `cluster login`, or `cluster up`. */
 
+import { splitFingerprint } from './pinning.ts';
 import { serverOfPage, variable } from './platform.ts';
 
 const DEFAULT_ADDRESS = 'http://127.0.0.1:8080';
@@ -28,6 +29,7 @@ const LOCAL: UserFile = {
 
 /** Fills in a missing address or key from the same sources as the `cluster` command, in the same order. */
 export function account(address = variable('CLUSTER_HOST') ?? serverOfPage(), key = variable('CLIENT_API_KEY')): Account {
+  if (address !== undefined) address = withSavedFingerprint(address);
   if (address !== undefined && key !== undefined) return { host: address, key };
   const [login, local] = [savedLogin(), runningCluster()];
   if (address === undefined && login !== undefined && local !== undefined && login.host !== local.host) {
@@ -45,7 +47,15 @@ export function account(address = variable('CLUSTER_HOST') ?? serverOfPage(), ke
   return { host, key };
 }
 
-/** Whether the environment or the login for `host` allows plain HTTP to a public address. */
+/** Gives an address without a fingerprint that of the login for the same address. */
+function withSavedFingerprint(address: string): string {
+  const [[base, own], saved] = [splitFingerprint(address), parsed(read(LOGIN)?.text)?.host];
+  if (saved === undefined) return address;
+  const [savedBase, fingerprint] = splitFingerprint(saved);
+  return fingerprint !== undefined && savedBase === base && (own ?? fingerprint) === fingerprint ? saved : address;
+}
+
+/** Whether the environment or the login for `host` allows plain HTTP to another machine. */
 export function allowsPlainHttp(host: string): boolean {
   if (variable('CLUSTER_ALLOW_PLAIN_HTTP') === '1') return true;
   const text = read(LOGIN)?.text ?? '';

@@ -104,7 +104,8 @@ async function upload(http: Http, bytes: Bytes, hash: string | null, signal?: Ab
   const path = hash === null ? '/api/files' : `/api/files/${hash}`;
   if (hash !== null && bytes.length >= MIN_PROBED_BYTES && (await isStored(http, path, signal))) return hash;
   const { body, ...content } = await bodyOf(bytes, 'application/octet-stream');
-  const stored = await sendFile(http, { ...content, method: hash === null ? 'POST' : 'PUT', path, signal }, body);
+  const id = body === bytes ? hash : await hashOf(body);
+  const stored = await sendFile(http, { ...content, method: hash === null ? 'POST' : 'PUT', path, signal }, body, id ?? undefined);
   return hash ?? stored;
 }
 
@@ -156,19 +157,24 @@ export async function createDataset(
   const parameters = Object.entries(reading).map(([name, value]) => [name, String(value)]);
   const path = `/api/datasets?${new URLSearchParams(parameters).toString()}`;
   const request = { method: 'POST', path, signal, limitMs: READ_LIMIT_MS } as const;
-  let first: Bytes | null = null;
+  let first: Bytes = new Uint8Array();
   const files: string[] = [];
   for await (const piece of pieces(http.secrets.stream(content instanceof Blob ? slices(content) : content))) {
     if (files.length === 0 && piece.length <= MAX_DIRECT_BYTES) first = piece;
     else files.push(await storeChecked(http, piece, signal));
   }
-  if (files.length > 0) {
-    const headers = { 'content-type': 'application/vnd.cluster.files+json' };
-    return (await http.request({ ...request, headers, body: JSON.stringify({ files }) })) as Dataset;
+  if (files.length === 0) {
+    const headers = { 'content-type': 'application/octet-stream', 'content-encoding': 'gzip' };
+    const body = await gzipped(first);
+    try {
+      return (await http.request({ ...request, headers, body })) as Dataset;
+    } catch (error) {
+      if (!http.learnsLimit(error, body.length)) throw error;
+    }
+    files.push(await storeChecked(http, first, signal));
   }
-  const headers = { 'content-type': 'application/octet-stream', 'content-encoding': 'gzip' };
-  const body = await gzipped(first ?? new Uint8Array());
-  return (await http.request({ ...request, headers, body })) as Dataset;
+  const headers = { 'content-type': 'application/vnd.cluster.files+json' };
+  return (await http.request({ ...request, headers, body: JSON.stringify({ files }) })) as Dataset;
 }
 
 async function* slices(blob: Blob): AsyncGenerator<Bytes> {

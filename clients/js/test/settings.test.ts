@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, test } from 'node:test';
 
-import { checkEncryption, mayBePublic } from '../src/plain-http.ts';
+import { checkEncryption } from '../src/plain-http.ts';
 import { account, allowsPlainHttp } from '../src/settings.ts';
 
 const LOCAL = { host: 'http://127.0.0.1:4321', key: 'local' };
@@ -83,17 +83,23 @@ void test('a malformed local.json counts as absent, and a malformed login is an 
   assert.throws(() => account(), /Run `cluster login` again/);
 });
 
-void test('a host is public by its addresses, or else by its name', async () => {
-  const near = '127.0.0.1 0.0.0.0 10.1.2.3 172.31.0.1 192.168.1.5 100.64.0.1 ::1 fd00::1 fe80::1 ::ffff:10.0.0.1';
-  assert.ok(!mayBePublic('lab.example.org', near.split(' ')));
-  for (const address of ['203.0.113.5', '172.32.0.1', '100.128.0.1', '2001:db8::1', 'fd::1', '::ffff:203.0.113.5']) {
-    assert.ok(mayBePublic('pi.local', ['10.0.0.1', address]), address);
-  }
-  assert.ok(!['server', 'pi.local.', 'nas.home.arpa'].some((name) => mayBePublic(name, [])));
-  assert.ok(['grid.example.org', '10.example.org', 'grid.notlocal'].every((name) => mayBePublic(name, [])));
+void test('a key goes over plain HTTP only to loopback', async () => {
   // These open no connection, and look up no name.
-  await Promise.all(['https://203.0.113.5', 'http://[::1]:8080', 'http://10.0.0.7'].map(checkEncryption));
-  for (const address of ['http://203.0.113.5', 'http://[2001:db8::1]']) await assert.rejects(checkEncryption(address), /allowPlainHttp/);
+  await Promise.all(['https://192.168.1.5', 'http://[::1]:8080', 'http://127.8.0.1', 'http://localhost'].map(checkEncryption));
+  for (const address of ['http://203.0.113.5', 'http://10.0.0.7', 'http://100.64.0.1', 'http://[fd00::1]']) {
+    await assert.rejects(checkEncryption(address), /allowPlainHttp/);
+  }
+});
+
+void test('a saved key goes only to the saved fingerprint', linux, () => {
+  const address = 'https://192.0.2.1:8080';
+  const login = { host: `${address}#sha256=${'ab'.repeat(32)}`, key: 'kept' };
+  save('.config', 'login.json', login);
+  for (const given of [undefined, address, `${address}/#sha256=${'AB'.repeat(32)}`]) assert.deepEqual(account(given), login);
+  assert.throws(() => account(`${address}#sha256=${'cd'.repeat(32)}`), /There is no key/);
+  for (const damaged of [login.host.slice(0, -1), login.host.replace('https', 'http')]) {
+    assert.throws(() => account(damaged, 'key'), /64 hexadecimal digits/);
+  }
 });
 
 void test('plain HTTP is allowed by the environment, or by the login for that address', linux, () => {

@@ -64,6 +64,8 @@ class State:
         #: Larger uploads get 413, unread: in response to `Expect` if that is supported, else by closing the connection.
         self.max_upload = None
         self.supports_expect = True
+        #: Larger requests get the 413 of a proxy.
+        self.proxy_limit = None
         self.responses = {}
         self.requests = []
         self.connections = self.streams = 0
@@ -154,6 +156,10 @@ class Handler(BaseHTTPRequestHandler):
 
     def do_POST(self):
         body = self.rfile.read(int(self.headers.get("content-length", 0)))
+        if len(body) > (self.state.proxy_limit or len(body)):
+            self.send_response(413)
+            self.send_header("content-length", "0")
+            return self.end_headers()
         self.state.received.append(len(body))
         if upload := self.headers["upload-id"]:
             kept = self.state.unfinished.get(upload, b"")

@@ -364,3 +364,11 @@ def test_import_that_lacks_memory_fails_the_item_so_that_it_is_retried(state: se
     with ClusterExecutor() as pool:
         assert pool.submit(import_without_memory).exception()
     assert "error" in state.jobs[0].results[0]
+
+
+def test_calls_go_on_in_smaller_batches_after_the_413_of_a_proxy(state: server.State) -> None:
+    state.set(proxy_limit=60_000)
+    texts = [f"{number:05000}" for number in range(60)]
+    with ClusterExecutor() as cluster:
+        assert list(cluster.map(len, texts, chunksize=1)) == [5000] * 60
+        assert cluster._api.max_request_bytes < 100_000

@@ -12,7 +12,6 @@ import pytest
 import server
 
 from cluster_client import Cluster, ClusterError, Unreachable
-from cluster_client._transport._plain_http import may_be_public
 from cluster_client._transport._settings import account, checked_url
 
 
@@ -122,24 +121,27 @@ def test_invalid_url_key_or_login_error_has_a_remedy(home: Path) -> None:
         account(None, None)
 
 
-def test_a_host_is_public_by_its_addresses_or_else_by_its_name() -> None:
-    private = "127.0.0.1 0.0.0.0 10.1.2.3 172.31.0.1 192.168.1.5 100.64.0.1 ::1 fd00::1 fe80::1%1 ::ffff:10.0.0.1"
-    assert not may_be_public("lab.example.org", private.split())
-    for public in ("203.0.113.5", "172.32.0.1", "100.128.0.1", "2001:db8::1", "::ffff:203.0.113.5"):
-        assert may_be_public("pi.local", ["10.0.0.1", public])
-    assert not any(may_be_public(name, []) for name in ("server", "pi.local.", "nas.home.arpa"))
-    assert all(may_be_public(name, []) for name in ("grid.example.org", "local.example.org", "grid.notlocal"))
-
-
-def test_plain_http_to_a_public_address_needs_consent(home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_plain_http_to_another_machine_needs_consent(home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """`account` opens no connection, and looks up no name for these addresses."""
-    monkeypatch.setattr("cluster_client._transport._plain_http._is_own", lambda it: it == "203.0.113.7")
-    assert account("http://203.0.113.7", "key")
+    assert all(account(url, "key") for url in ("http://127.0.0.1", "http://[::1]", "https://192.168.1.5"))
     saved, other = "http://203.0.113.5:8080", "http://203.0.113.6"
     keep(home, json.dumps({"host": saved, "key": "kept", "allowPlainHttp": True}))
     assert account(None, None) == (saved, "kept")
-    assert account("https://203.0.113.6", "key") and account("http://192.168.1.5", "key")
-    with pytest.raises(ClusterError, match="CLUSTER_ALLOW_PLAIN_HTTP=1"):
-        account(other, "key")
+    for url in (other, "http://192.168.1.5", "http://100.64.0.1", "http://[fd00::1]"):
+        with pytest.raises(ClusterError, match="CLUSTER_ALLOW_PLAIN_HTTP=1"):
+            account(url, "key")
     monkeypatch.setenv("CLUSTER_ALLOW_PLAIN_HTTP", "1")
     assert account(other, "key") == (other, "key")
+
+
+def test_a_saved_key_goes_only_to_the_saved_fingerprint(home: Path) -> None:
+    address = "https://192.0.2.1:8080"
+    pinned = f"{address}#sha256={'ab' * 32}"
+    keep(home, json.dumps({"host": pinned, "key": "kept"}))
+    for url in (None, address, f"{address}/#sha256={'AB' * 32}"):
+        assert account(url, None) == (pinned, "kept")
+    with pytest.raises(ClusterError, match="No key"):
+        account(f"{address}#sha256={'cd' * 32}", None)
+    for damaged in (pinned[:-1], pinned.replace("https", "http")):
+        with pytest.raises(ClusterError, match="64 hexadecimal digits"):
+            account(damaged, "key")

@@ -82,8 +82,8 @@ def test_proxy_settings_of_macos_are_read_once_in_another_process(monkeypatch):
     monkeypatch.setenv("no_proxy", "near.invalid")
     for port in 1, 2:
         monkeypatch.setenv("https_proxy", f"http://127.0.0.1:{port}")
-        assert _http._proxy_for("https", "far.invalid", 443) == ("127.0.0.1", 1, {})
-    assert _http._proxy_for("https", "near.invalid", 443) is None
+        assert _http.proxy_for("https", "far.invalid", 443) == ("127.0.0.1", 1, {})
+    assert _http.proxy_for("https", "near.invalid", 443) is None
 
 
 @pytest.mark.parametrize(
@@ -109,7 +109,7 @@ def test_no_proxy_matches_domains_addresses_networks_and_ports(monkeypatch, entr
     monkeypatch.setenv("http_proxy", "http://127.0.0.1:1")
     monkeypatch.setenv("no_proxy", entries)
     parts = urlsplit(url)
-    assert (_http._proxy_for("http", parts.hostname, parts.port or 80) is None) == is_direct
+    assert (_http.proxy_for("http", parts.hostname, parts.port or 80) is None) == is_direct
 
 
 def test_store_leaves_wal_mode_on_a_network_file_system_and_keeps_its_rows(monkeypatch, tmp_path):

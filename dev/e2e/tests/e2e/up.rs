@@ -7,7 +7,10 @@ mod https;
 mod keys;
 mod networks;
 mod restarts;
+mod senders;
+mod students;
 mod tunnel;
+mod uploads;
 
 use std::fs;
 use std::io::{BufRead, BufReader};

@@ -94,7 +94,7 @@ class BaseExecutor(Executor, ABC):
     @property
     def url(self) -> str:
         """The server's address."""
-        return self._api.http.url
+        return self._api.http.address
 
     @property
     def _max_workers(self) -> int:

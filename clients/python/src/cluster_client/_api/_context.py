@@ -48,7 +48,7 @@ class JobContext:
         common = self.options.fields
         if "redundancy" in fields:
             common = {name: value for name, value in common.items() if name not in _REDUNDANCY_FIELDS}
-        combined = _restrictions.inherited(self.connection.api.http.url, merged(common, in_camel_case(fields)))
+        combined = _restrictions.inherited(self.connection.api.http.address, merged(common, in_camel_case(fields)))
         self.check_restrictions(combined)
         return combined
 

@@ -7,6 +7,7 @@ import logging
 import math
 import random
 import ssl
+import sys
 import time
 import uuid
 from collections.abc import Callable, Mapping
@@ -30,6 +31,8 @@ _TRANSIENT_STATUSES = frozenset((408, 429, 502, 503, 504, 520, 521, 522, 523, 52
 _MAX_SILENCE_SECONDS = 45
 # Smaller request bodies are not compressed.
 _MIN_COMPRESSED_BYTES = 4 << 10
+# A proxy that rejects a request of this size would reject single calls too.
+_MIN_PROXY_LIMIT_BYTES = 16 << 10
 
 
 class ApiClient:
@@ -47,6 +50,8 @@ class ApiClient:
         #: The outages that were reported since the last success, so that several threads report one once.
         self.outages: set[int] = set()
         self.reports_outages = True
+        #: The most bytes in one request of an upload, or of a batch of calls. A proxy's 413 lowers it.
+        self.max_request_bytes = sys.maxsize
         self._limits: Mapping[str, int] = {}
 
     def limit_retries(self, seconds: float | None) -> None:
@@ -170,6 +175,17 @@ class ApiClient:
         if not is_transient(status, headers):
             raise rejection
         backoff.wait(rejection)
+
+    def learns_limit(self, error: BaseException, size: int) -> bool:
+        """Whether a proxy has rejected a request of `size` bytes as too large, and later ones will be smaller.
+
+        The server's own 413 has a body, and concerns the whole file.
+        """
+        is_limit = isinstance(error, Refused) and error.status == 413 and not error.body
+        if not is_limit or size <= _MIN_PROXY_LIMIT_BYTES:
+            return False
+        self.max_request_bytes = min(self.max_request_bytes, max(_MIN_PROXY_LIMIT_BYTES, size // 4))
+        return True
 
     def backoff(self, until: float | None = None) -> Backoff:
         """Returns a new backoff for one request. `until` is a deadline in `time.monotonic()` seconds."""

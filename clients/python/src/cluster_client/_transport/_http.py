@@ -28,8 +28,10 @@ from urllib.parse import unquote, urlsplit
 from .._errors import OutOfTime, Unreachable
 from .._support._version import API_REVISION, RELEASE
 from ._no_proxy import is_exempt
+from ._pinning import OtherCertificate, pinned_context, split_fingerprint, with_fingerprint
 
 _CONNECT_SECONDS = 10
+_LOOPBACK_NAMES = ("localhost", "127.0.0.1", "::1")
 _CHUNK_BYTES = 256 << 10
 #: A body of this size is announced with `Expect: 100-continue`, so that the server can reject it unread.
 _ANNOUNCED_BYTES = 1 << 20
@@ -138,9 +140,12 @@ class Http:
     def __init__(self, url: str, key: str, check: Callable[[], None] = lambda: None) -> None:
         """`check` runs before each new connection, and may raise `Unreachable`."""
         self._check = check
+        url, fingerprint = split_fingerprint(url)
         parts = urlsplit(url)
         self.url = url.replace(f"{parts.netloc.rpartition('@')[0]}@", "", 1) if "@" in parts.netloc else url
-        self.is_loopback = parts.hostname in ("localhost", "127.0.0.1", "::1")
+        #: `url` with the fingerprint, for another client of the same server.
+        self.address = with_fingerprint(self.url, fingerprint)
+        self.is_loopback = parts.hostname in _LOOPBACK_NAMES
         self._is_https = parts.scheme.lower() == "https"
         self._host = parts.hostname or ""
         self._port = parts.port or (443 if self._is_https else 80)
@@ -148,8 +153,10 @@ class Http:
         self._headers = {"accept-encoding": "identity", **_auth_headers(parts.username, parts.password, key)}
         self._headers["user-agent"] = f"cluster-client/{RELEASE}"  # Firewalls block requests without one.
         self._headers["api-revision"] = str(API_REVISION)
-        self._tls = _tls_context() if self._is_https else None
-        self._proxy = None if self.is_loopback else _proxy_for(parts.scheme.lower(), self._host, self._port)
+        self._tls: ssl.SSLContext | None = None
+        if self._is_https:
+            self._tls = pinned_context(fingerprint) if fingerprint else _tls_context()
+        self._proxy = proxy_for(parts.scheme.lower(), self._host, self._port)
         self._idle: list[http.client.HTTPConnection] = []
         self._lock = threading.Lock()
         weakref.finalize(self, _close_all, self._idle).atexit = False
@@ -252,8 +259,16 @@ class Http:
 
     def _unreachable(self, error: Exception) -> Unreachable:
         cause = str(error) or type(error).__name__
+        if isinstance(error, OtherCertificate):
+            return Unreachable(
+                f"The certificate of {self.url} does not have the fingerprint in the address, so no key was sent. "
+                "Another machine may have that address now: ask the server's operator for the current one"
+            )
         if isinstance(error, ssl.SSLCertVerificationError):
-            advice = "For a private CA or `cluster up --https`, set SSL_CERT_FILE to a copy of its certificate"
+            advice = (
+                "For `cluster up`, use the whole address that it prints for keys, which ends in #sha256=…. "
+                "For a private CA, set SSL_CERT_FILE to a copy of its certificate"
+            )
             if self._tls and not self._tls.cert_store_stats()["x509"]:
                 advice += ". If this Python has no CA certificates, run pip install certifi"
             return Unreachable(f"The certificate of {self.url} is not trusted: {error.verify_message}. {advice}")
@@ -369,10 +384,10 @@ def _proxy_of_macos(scheme: str, host: str) -> str:
     return ""
 
 
-def _proxy_for(scheme: str, host: str, port: int) -> tuple[str, int, dict[str, str]] | None:
+def proxy_for(scheme: str, host: str, port: int) -> tuple[str, int, dict[str, str]] | None:
     """Returns the host, port and authorization header of the proxy that the environment or the system names."""
     variables = urllib.request.getproxies_environment()
-    if is_exempt(variables.get("no", ""), host, port):
+    if host in _LOOPBACK_NAMES or is_exempt(variables.get("no", ""), host, port):
         return None
     if sys.platform == "darwin" and not (variables or hasattr(sys, "frozen")):
         url = _proxy_of_macos(scheme, host)

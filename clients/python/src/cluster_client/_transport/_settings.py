@@ -13,6 +13,7 @@ from typing import NamedTuple
 from urllib.parse import urlsplit
 
 from .._errors import ClusterError, Unreachable
+from ._pinning import split_fingerprint, with_fingerprint
 from ._plain_http import exposes_key
 
 if sys.platform == "win32":
@@ -24,7 +25,7 @@ DEFAULT_URL = "http://127.0.0.1:8080"
 
 
 class Account(NamedTuple):
-    """A server's address, without a trailing slash, and a key to it."""
+    """A server's address, without a trailing slash but with any fingerprint, and a key to it."""
 
     url: str
     key: str
@@ -45,6 +46,7 @@ def account(url: str | None, key: str | None) -> Account:
     # Another server's key is not meant for the local one.
     default = saved or (local if local and key in (None, "", local.key) else None)
     checked = checked_url(url or (default.url if default else DEFAULT_URL))
+    checked = _with_saved_fingerprint(checked)
     key = key or next((it.key for it in (saved, local) if it and it.url == checked), None)
     if not (key or url) and _has_local_stopped():
         raise ClusterError(
@@ -60,14 +62,22 @@ def account(url: str | None, key: str | None) -> Account:
         raise ClusterError("The key contains invalid characters: it must be printable ASCII")
     if exposes_key(checked) and not _allows_plain_http(checked):
         raise ClusterError(
-            f"The key was not sent, because {_without_login(checked)} is not encrypted, and not known to be on a "
-            "private network. Use https://, or set CLUSTER_ALLOW_PLAIN_HTTP=1 if others on the way may read the key"
+            f"The key was not sent, because {_without_login(checked)} is not encrypted. Use the https:// address "
+            "that came with the key, or set CLUSTER_ALLOW_PLAIN_HTTP=1 if others on the way may read the key"
         )
     return Account(checked, key)
 
 
+def _with_saved_fingerprint(url: str) -> str:
+    """Gives an address without a fingerprint that of the login for the same address."""
+    with contextlib.suppress(ClusterError):
+        if (saved := _saved_login()) and split_fingerprint(saved.url)[0] == url:
+            return saved.url
+    return url
+
+
 def _allows_plain_http(url: str) -> bool:
-    """Whether the environment or the login for `url` allows plain HTTP to a public address."""
+    """Whether the environment or the login for `url` allows plain HTTP to another machine."""
     with contextlib.suppress(OSError, ValueError):
         match json.loads(_login_path().read_bytes()):
             case {"host": host, "allowPlainHttp": True} if host == url:
@@ -78,7 +88,7 @@ def _allows_plain_http(url: str) -> bool:
 def checked_url(url: str) -> str:
     """Returns the URL without a trailing slash. Raises for an invalid one, with the likely correction."""
     scheme, separator, rest = url.partition("://")
-    url = url.rstrip("/")
+    url, fingerprint = split_fingerprint(url)
     if not separator:
         raise ClusterError(f"{url!r} has no scheme; write {_likely_scheme(url)}://{url}")
     if scheme.lower() not in ("http", "https"):
@@ -90,7 +100,7 @@ def checked_url(url: str) -> str:
         is_address = False
     if not is_address:
         raise ClusterError(f"{url!r} is not a valid server address; write it like {DEFAULT_URL}")
-    return url
+    return with_fingerprint(url, fingerprint)
 
 
 def _likely_scheme(url: str) -> str:

@@ -351,16 +351,21 @@ def _digest(chunks: Iterable[bytes]) -> str:
 def store(api: ApiClient, content: bytes, digest: str | None = None) -> str:
     """Uploads a file, and returns its hash."""
     digest = digest or _digest([content])
-    put(api, f"/api/files/{digest}", content)
+    put(api, digest, content)
     return digest
 
 
 def _store_data(api: ApiClient, parts: Iterator[bytes], reading: Mapping[str, str]) -> DataSet:
     first = list(islice(parts, 2))
     path = f"/api/datasets?{urlencode(reading, errors='replace')}"
-    if len(first) < 2 and sum(map(len, first)) <= _SMALL_BYTES:  # Only the upload of a file can be continued.
-        response = api.send("POST", path, b"".join(first), "application/octet-stream", _READ_SECONDS)
-    else:
+    response, size = None, sum(map(len, first))
+    if len(first) < 2 and size <= _SMALL_BYTES:  # Only the upload of a file can be continued, or sent in pieces.
+        try:
+            response = api.send("POST", path, b"".join(first), "application/octet-stream", _READ_SECONDS)
+        except Refused as error:
+            if not api.learns_limit(error, size):
+                raise
+    if response is None:
         hashes = [store(api, part) for part in chain(first, parts)]
         body = json.dumps({"files": hashes}).encode()
         response = api.send("POST", path, body, "application/vnd.cluster.files+json", _READ_SECONDS)

@@ -41,8 +41,11 @@ _ALWAYS_IMPORTED = {"collections", "functools", "itertools", "json", "math", "os
 class Batch:
     """The attempts of one job."""
 
-    def __init__(self, batch_options: BatchOptions, max_args_bytes: int, *, is_first: bool = False) -> None:
+    def __init__(
+        self, batch_options: BatchOptions, max_args_bytes: int, *, is_first: bool = False, max_bytes: int = _MAX_BYTES
+    ) -> None:
         self.batch_options = batch_options
+        self._max_bytes = min(max_bytes, _MAX_BYTES)
         is_hurried = is_first and batch_options.may_split
         self._max_upload_bytes, self._max_uploads = _FIRST_UPLOADS if is_hurried else _MAX_UPLOADS
         self.attempts: list[Attempt] = []
@@ -52,7 +55,9 @@ class Batch:
         #: to run again with that module. Set by `job()`.
         self.offers_modules = False
         self._items: list[str] = []
-        self._bytes = self._upload_bytes = self._uploads = 0
+        #: The size of the items.
+        self.bytes = 0
+        self._upload_bytes = self._uploads = 0
         self._numbers: dict[str, int] = {}
         self._entries: list[tuple[str, str | None]] = []
         self._in_files: list[Packed | ProcessSettings] = []
@@ -84,7 +89,7 @@ class Batch:
             or request.state.key != (self._state and self._state[0])
             or request.steps != self._steps
             or len(self.attempts) == _MAX_ITEMS
-            or self._bytes + size > _MAX_BYTES
+            or self.bytes + size > self._max_bytes
             or (unsent and (self._upload_bytes >= self._max_upload_bytes or self._uploads >= self._max_uploads))
             or (blobs and len(self.item_blobs) >= _MAX_ITEM_FILES)
             or (is_new and self._remaining < self._inline_bytes * 4 // 3 + _ENTRY_BYTES)
@@ -113,7 +118,7 @@ class Batch:
         )
         head = str([number, *random_state] if random_state else number)
         self._items.append(f"[{head},{text}]")
-        self._bytes += size + len(head) + 7
+        self.bytes += size + len(head) + 7
         self.attempts.append(attempt)
         return True
 

@@ -313,6 +313,8 @@ class Dispatcher:
         except UploadFailed as failed:
             self._fail_users(follower, failed)
         except BaseException as error:
+            if self._retries_smaller(follower.batch, error):
+                return
             with self._lock:
                 attempts = [attempt for job in follower.jobs.values() for attempt in job.open]
                 if follower.batch:
@@ -323,6 +325,16 @@ class Dispatcher:
                 attempt.fail(error)
         finally:
             self._streams.remove(follower)
+
+    def _retries_smaller(self, batch: Batch | None, error: BaseException) -> bool:
+        """Returns a batch to the front of the queue if it is too large for a proxy, and smaller ones may pass."""
+        if batch is None or len(batch.attempts) < 2 or not self._api.learns_limit(error, batch.bytes):
+            return False
+        with self._lock:
+            self._in_flight -= len(batch.attempts)
+            self._queue.extendleft(reversed(batch.attempts))
+            self._sent()
+        return True
 
     def _fail_users(self, follower: Follower, failed: UploadFailed) -> None:
         """Fails the attempts that need a file whose upload failed. The rest of the batch returns to the front of the
@@ -360,7 +372,12 @@ class Dispatcher:
             while self._queue and self._in_flight < (self._max_in_flight or sys.maxsize):
                 attempt = self._queue[0]
                 if not attempt.done():
-                    batch = batch or Batch(attempt.batch_options, max_args_bytes, is_first=not self._in_flight)
+                    batch = batch or Batch(
+                        attempt.batch_options,
+                        max_args_bytes,
+                        is_first=not self._in_flight,
+                        max_bytes=self._api.max_request_bytes,
+                    )
                     if not batch.add(attempt):
                         break
                     self._in_flight += 1
