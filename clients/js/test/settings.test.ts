@@ -83,10 +83,10 @@ void test('a malformed local.json counts as absent, and a malformed login is an 
   assert.throws(() => account(), /Run `cluster login` again/);
 });
 
-void test('a key goes over plain HTTP only to loopback', async () => {
+void test('a key goes over plain HTTP only to this machine', async () => {
   // These open no connection, and look up no name.
   await Promise.all(['https://192.168.1.5', 'http://[::1]:8080', 'http://127.8.0.1', 'http://localhost'].map(checkEncryption));
-  for (const address of ['http://203.0.113.5', 'http://10.0.0.7', 'http://100.64.0.1', 'http://[fd00::1]']) {
+  for (const address of ['http://203.0.113.5', 'http://192.168.255.254', 'http://100.127.255.254', 'http://[fd00::fffe]']) {
     await assert.rejects(checkEncryption(address), /allowPlainHttp/);
   }
 });

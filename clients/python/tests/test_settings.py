@@ -123,6 +123,8 @@ def test_invalid_url_key_or_login_error_has_a_remedy(home: Path) -> None:
 
 def test_plain_http_to_another_machine_needs_consent(home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """`account` opens no connection, and looks up no name for these addresses."""
+    monkeypatch.setattr("cluster_client._transport._plain_http._is_own", lambda it: it == "203.0.113.7")
+    assert account("http://203.0.113.7", "key")
     assert all(account(url, "key") for url in ("http://127.0.0.1", "http://[::1]", "https://192.168.1.5"))
     saved, other = "http://203.0.113.5:8080", "http://203.0.113.6"
     keep(home, json.dumps({"host": saved, "key": "kept", "allowPlainHttp": True}))

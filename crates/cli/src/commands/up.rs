@@ -258,11 +258,7 @@ fn run_worker(
 
 /// Lets later commands find the cluster, and shows the user how to reach it.
 fn publish(server: &Server, data: &DataDir, links: &Links) -> Option<ConnectionFile> {
-    let own_address = links.own_address(server);
-    let published = ConnectionFile::publish(&Account {
-        host: own_address.clone(),
-        ..Account::new(&server.host, &server.key)
-    });
+    let published = ConnectionFile::publish(&Account::new(&server.host, &server.key));
     if let Some((address, certificate)) = links.pinned.as_ref().zip(server.certificate.as_ref()) {
         print_encrypted_access(address, certificate);
     }
@@ -281,8 +277,8 @@ fn publish(server: &Server, data: &DataDir, links: &Links) -> Option<ConnectionF
         output::err(&format!("Note: {}", certificate_warning()));
     }
     let variables = format!(
-        "CLUSTER_HOST={own_address} and CLIENT_API_KEY={}",
-        server.key
+        "CLUSTER_HOST={} and CLIENT_API_KEY={}",
+        server.host, server.key
     );
     let note = match &published {
         Ok(Some(_)) => settings::overriding_local_cluster(),

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import ipaddress
 import socket
 from urllib.parse import urlsplit
@@ -26,4 +27,13 @@ def exposes_key(url: str) -> bool:
 def _is_here(text: str) -> bool:
     address = ipaddress.ip_address(text)
     address = getattr(address, "ipv4_mapped", None) or address
-    return address.is_loopback or address.is_unspecified
+    return address.is_loopback or address.is_unspecified or _is_own(text)
+
+
+def _is_own(address: str) -> bool:
+    """Whether an address is this machine's: the system then picks it as the source too. No packet is sent."""
+    family = socket.AF_INET6 if ":" in address else socket.AF_INET
+    with contextlib.suppress(OSError), socket.socket(family, socket.SOCK_DGRAM) as probe:
+        probe.connect((address, 1))
+        return bool(probe.getsockname()[0] == address)
+    return False

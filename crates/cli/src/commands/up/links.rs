@@ -72,13 +72,6 @@ impl Links {
             }),
         })
     }
-
-    /// Returns the address for this machine's commands and clients. A server that does not listen on loopback gets
-    /// their key only inside TLS.
-    pub(super) fn own_address(&self, server: &Server) -> String {
-        let pinned = self.pinned.clone().filter(|_| !server.host.is_here());
-        pinned.unwrap_or_else(|| server.host.to_string())
-    }
 }
 
 impl Invite {
@@ -111,7 +104,7 @@ impl Invite {
 pub(super) fn print_json(server: &Server, links: &Links, worker_error: Option<&str>) {
     let invite = links.invite.as_ref().map(|it| it.link.as_str());
     let ready = json!({
-        "url": links.own_address(server),
+        "url": server.host.as_str(),
         "key": server.key,
         "dashboardUrl": links.dashboard,
         "inviteUrl": invite,

@@ -183,7 +183,7 @@ mod root {
                 .output()
         };
         for sender in Sender::ALL {
-            let said = String::from_utf8(send(sender, &address.plain())?.stderr)?;
+            let said = String::from_utf8(send(sender, "http://192.168.1.21:8080")?.stderr)?;
             assert!(said.contains("The key was not sent"), "{said}");
         }
         up.stop()?;
