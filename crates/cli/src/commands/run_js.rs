@@ -3,7 +3,7 @@
 mod submission;
 
 use crate::connection::groups;
-use crate::connection::key_search::KeySearch;
+use crate::connection::secret_search::SecretSearch;
 use crate::connection::settings::ServerArgs;
 use crate::job::waiting::{self, Wait, WaitArgs};
 use crate::terminal::failure::Failure;
@@ -24,7 +24,7 @@ pub(super) fn run(args: &RunJsArgs) -> Result<(), Failure> {
     let body = submission::read(&args.script)?;
     let wait = Wait::until_limit(&args.wait)?;
     let client = args.server.client()?;
-    KeySearch::new(Some(client.key())).check_request(&body)?;
+    SecretSearch::new(Some(client.key())).check_request(&body)?;
     groups::confirm(&client, &body.access)?;
     if let Some(note) = submission::ignored(&args.script) {
         output::err(&note);

@@ -8,8 +8,8 @@ use http_api::size_remedy;
 use sdk::{CallError, Client, FileDigest, PIECE_BYTES};
 use shared::ids::Digest32;
 
-use crate::connection::key_search::KeySearch;
 use crate::connection::outage::Outage;
+use crate::connection::secret_search::SecretSearch;
 use crate::terminal::failure::Failure;
 use crate::terminal::output;
 use crate::terminal::progress::Progress;
@@ -125,13 +125,13 @@ pub(crate) struct Pieces<'s> {
     uploader: Uploader<'s>,
     waiting: Vec<u8>,
     sent: Vec<Digest32>,
-    keys: KeySearch,
+    secrets: SecretSearch,
 }
 
 impl<'s> Pieces<'s> {
     pub(crate) fn new(uploader: Uploader<'s>) -> Self {
         Self {
-            keys: KeySearch::new(Some(uploader.client.key())),
+            secrets: SecretSearch::new(Some(uploader.client.key())),
             uploader,
             waiting: Vec::new(),
             sent: Vec::new(),
@@ -156,9 +156,9 @@ impl<'s> Pieces<'s> {
             uploader,
             waiting,
             sent,
-            keys,
+            secrets,
         } = self;
-        keys.push(waiting, "The input")?;
+        secrets.push(waiting, "The input")?;
         let client = uploader.client;
         sent.push(uploader.retry(|| client.store_bytes(waiting))?);
         self.waiting.clear();

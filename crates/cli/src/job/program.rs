@@ -27,8 +27,8 @@ use setup::mnemonic::to_base64url;
 use shared::language::Language;
 use tempfile::NamedTempFile;
 
-use crate::connection::key_search::KeySearch;
 use crate::connection::outage::Outage;
+use crate::connection::secret_search::SecretSearch;
 use crate::connection::settings::ServerArgs;
 use crate::connection::upload::{Uploader, unreadable};
 use crate::flags;
@@ -120,7 +120,7 @@ pub(crate) struct Program {
     /// Hashes of JavaScript job files whose names the server would reject.
     aliased: BTreeMap<String, String>,
     packs: packs::Packs,
-    keys: KeySearch,
+    secrets: SecretSearch,
     script_directory: Option<String>,
     /// The variable of a seeded generator that a JavaScript module keeps between shards.
     shared_generator: Option<String>,
@@ -164,7 +164,7 @@ impl Program {
             temporary: Vec::new(),
             aliased: BTreeMap::new(),
             packs: packs::Packs::default(),
-            keys: KeySearch::new(server.client_token.as_deref()),
+            secrets: SecretSearch::new(server.client_token.as_deref()),
             script_directory: args.script_directory.clone(),
             shared_generator: None,
             lookup_directory: None,
@@ -271,7 +271,7 @@ impl Program {
             return hash;
         }
         let named = self
-            .keys
+            .secrets
             .read_file(path, subject, |file| FileDigest::of(file))?;
         let named = named.map_err(|error| unreadable(path, &error))?;
         let hash = named.hash.to_string();
@@ -313,7 +313,7 @@ impl Program {
         run: fn(&Client, &RunRequest, &str) -> Result<Submission, sdk::CallError>,
         before_sending: impl FnOnce(&str) -> Result<(), Failure>,
     ) -> Result<String, Failure> {
-        self.keys.check_request(&self.request)?;
+        self.secrets.check_request(&self.request)?;
         let progress = Progress::of("files");
         let mut uploader = Uploader::new(client, &progress);
         let mut outage = Outage::default();

@@ -11,7 +11,7 @@ use shared::reduce::Parameter;
 
 use super::job::{Job, Outcome, Side};
 use super::options::Options;
-use crate::connection::key_search::KeySearch;
+use crate::connection::secret_search::SecretSearch;
 use crate::job::polling::{self, OnOutage};
 use crate::terminal::failure::Failure;
 use crate::terminal::output;
@@ -151,7 +151,7 @@ impl Side for Cluster {
             Failure::message(format!("{name} in the cluster: {why}"))
         };
         let request = self.request(job)?;
-        KeySearch::new(Some(self.client.key())).check_request(&request)?;
+        SecretSearch::new(Some(self.client.key())).check_request(&request)?;
         let started = Instant::now();
         let created = self.client.run_js(&request);
         let created = created.map_err(|error| failed(&error.to_string()))?;

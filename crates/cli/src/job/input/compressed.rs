@@ -8,7 +8,7 @@ use http_api::UploadLimits;
 use sdk::ReadOptions;
 
 use super::{STDIN, local_table};
-use crate::connection::key_search::KeySearch;
+use crate::connection::secret_search::SecretSearch;
 use crate::connection::upload::FileResult;
 
 /// The first bytes of gzip, of a workbook and of Parquet.
@@ -19,7 +19,7 @@ pub(super) fn open_searched(
     path: &Path,
     options: &ReadOptions,
     limits: &UploadLimits,
-    mut keys: KeySearch,
+    mut secrets: SecretSearch,
 ) -> FileResult<Box<dyn Read>> {
     let mut found = Ok(());
     let opened = open(path, |file| {
@@ -29,7 +29,7 @@ pub(super) fn open_searched(
         let mut bytes = 0;
         // The server reports a table that is malformed or too large.
         let _ = local_table::read(file, &options, |item| {
-            found = keys.push(item.as_bytes(), path.display());
+            found = secrets.push(item.as_bytes(), path.display());
             bytes += item.len() as u64;
             match found.is_ok() && limits.check_total(bytes).is_ok() {
                 true => Ok(()),

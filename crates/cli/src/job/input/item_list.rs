@@ -10,7 +10,7 @@ use sdk::{Client, FileDigest};
 use shared::ids::Digest32;
 use ureq::http::Method;
 
-use crate::connection::key_search::KeySearch;
+use crate::connection::secret_search::SecretSearch;
 use crate::connection::upload::{FileError, Pieces, Uploader};
 use crate::job::delivery::{Destination, FileId};
 use crate::job::limits;
@@ -124,7 +124,7 @@ fn upload_others(
     stored: &BTreeSet<Digest32>,
 ) -> Result<Vec<Result<Digest32, FileError>>, Failure> {
     let (next, done) = (AtomicUsize::new(0), AtomicU64::new(0));
-    let keys = KeySearch::new(Some(client.key()));
+    let secrets = SecretSearch::new(Some(client.key()));
     // A failure that is not about one file stops the other threads too.
     let stop = |_: &Failure| next.store(files.len(), Ordering::Relaxed);
     let upload_some = || {
@@ -137,7 +137,8 @@ fn upload_others(
             };
             let digest = match limits.check_file(limits::size_of(path)) {
                 Ok(()) => {
-                    let read = keys.read_file(path, &path.display(), |file| FileDigest::of(file));
+                    let read =
+                        secrets.read_file(path, &path.display(), |file| FileDigest::of(file));
                     read.inspect_err(stop)?.map_err(FileError::from)
                 }
                 Err(problem) => Err(FileError::too_large(&problem)),

@@ -15,7 +15,7 @@ use super::sample_sheet::Sheets;
 use super::{
     CHUNK_BYTES, Input, STDIN, compressed, files, local_table, parquet_parts, placeholders,
 };
-use crate::connection::key_search::KeySearch;
+use crate::connection::secret_search::SecretSearch;
 use crate::connection::upload::{FileError, FileResult, Pieces, Uploader, rejection};
 use crate::job::delivery::Destination;
 use crate::job::{advice, limits};
@@ -215,8 +215,8 @@ impl Input {
             return Ok(Err(FileError::too_large(&problem)));
         }
         let progress = Progress::of("files");
-        let keys = KeySearch::new(Some(client.key()));
-        let content = match compressed::open_searched(path, &options, limits, keys)? {
+        let secrets = SecretSearch::new(Some(client.key()));
+        let content = match compressed::open_searched(path, &options, limits, secrets)? {
             Ok(content) => content,
             Err(error) => return Ok(Err(error)),
         };

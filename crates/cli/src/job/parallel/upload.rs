@@ -12,7 +12,7 @@ use serde_json::{Map, Value, json};
 use shared::ids::DatasetId;
 
 use super::task::Task;
-use crate::connection::key_search::KeySearch;
+use crate::connection::secret_search::SecretSearch;
 use crate::connection::upload::{Pieces, Uploader, unreadable};
 use crate::job::input::upload_files;
 use crate::terminal::failure::Failure;
@@ -41,7 +41,7 @@ pub(super) fn dataset(
         let hash = hash.map_err(|error| Failure::message(error.describe(path)))?;
         references.insert(path, json!({"$file": hash.to_string()}));
     }
-    let keys = KeySearch::new(Some(client.key()));
+    let secrets = SecretSearch::new(Some(client.key()));
     let mut pieces = Pieces::new(Uploader::new(client, &progress));
     for position in positions {
         let task = &tasks[*position];
@@ -49,7 +49,7 @@ pub(super) fn dataset(
         for (path, file) in task.layout.existing_files() {
             let content = match references.get(&file.local) {
                 Some(reference) => reference.clone(),
-                None => inline(&file.local, &keys)?,
+                None => inline(&file.local, &secrets)?,
             };
             files.insert(path.to_owned(), content);
         }
@@ -97,10 +97,10 @@ fn separate_files<'t>(tasks: impl Iterator<Item = &'t Task>) -> Vec<PathBuf> {
     totals.into_keys().map(Path::to_owned).collect()
 }
 
-fn inline(path: &Path, keys: &KeySearch) -> Result<Value, Failure> {
+fn inline(path: &Path, secrets: &SecretSearch) -> Result<Value, Failure> {
     let bytes = fs::read(path).map_err(|error| unreadable(path, &error))?;
     // The search of the dataset would not find a key in base64, and could not name its file.
-    keys.clone().push(&bytes, path.display())?;
+    secrets.clone().push(&bytes, path.display())?;
     Ok(match String::from_utf8(bytes) {
         Ok(text) => text.into(),
         Err(error) => json!({"$bytes": BASE64.encode(error.as_bytes())}),

@@ -104,7 +104,7 @@ impl Program {
             if self.files.insert(hash.clone(), file.clone()).is_none() {
                 let path = &file.0;
                 let skim = |file: &mut dyn Read| io::copy(file, &mut io::sink());
-                let searched = self.keys.read_file(path, &path.display(), skim)?;
+                let searched = self.secrets.read_file(path, &path.display(), skim)?;
                 searched.map_err(|error| unreadable(path, &error))?;
             }
             aliased.entry(address.clone()).or_insert(hash);

@@ -21,20 +21,20 @@ const MIN_KEY_BYTES: usize = 16;
 
 /// A search through one stream of bytes. Clone an unused one for each further stream.
 #[derive(Clone)]
-pub(crate) struct KeySearch {
+pub(crate) struct SecretSearch {
     spellings: AhoCorasick,
     /// The end of the stream so far, in which a key may have begun.
     tail: Vec<u8>,
 }
 
 /// Omits the keys.
-impl fmt::Debug for KeySearch {
+impl fmt::Debug for SecretSearch {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("KeySearch").finish_non_exhaustive()
+        f.debug_struct("SecretSearch").finish_non_exhaustive()
     }
 }
 
-impl KeySearch {
+impl SecretSearch {
     /// Searches for the `given` key, and for those of the environment, the login and the local cluster.
     pub(crate) fn new(given: Option<&str>) -> Self {
         let variables = [secrets::CLIENT_KEY, secrets::CLIENT_KEY_MNEMONIC];
@@ -149,7 +149,7 @@ mod tests {
     const KEY: &str = "AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8";
 
     fn finds(key: &str, content: &[u8], chunk_bytes: usize) -> bool {
-        let mut search = KeySearch::of([key.to_owned()].into_iter());
+        let mut search = SecretSearch::of([key.to_owned()].into_iter());
         content
             .chunks(chunk_bytes)
             .any(|chunk| search.push(chunk, "").is_err())
