@@ -72,12 +72,16 @@ pub(crate) async fn create(
     };
     run_to_completion(async move {
         let _alone = app.client_keys.changes.lock().await;
-        if app.store.keys().await?.len() >= KeyList::MAX_KEYS {
+        let keys = app.store.keys().await?;
+        if keys.len() >= KeyList::MAX_KEYS {
             return Err(ApiError::Conflict(
                 "The limit of 1,000 keys is reached; remove an unused key first.",
             ));
         }
-        if !app.store.add_key(stored).await? {
+        // Names that differ only in their capitals would be taken for one person.
+        let name = stored.name.to_lowercase();
+        let is_taken = keys.iter().any(|it| it.name.to_lowercase() == name);
+        if is_taken || !app.store.add_key(stored).await? {
             return Err(ApiError::Conflict(
                 "A key with this name already exists; remove it first, or choose another name.",
             ));
