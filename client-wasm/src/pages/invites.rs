@@ -265,7 +265,10 @@ fn typed_request() -> Result<InviteRequest, String> {
     let group = typed("invite-group").map(|it| it.parse::<GroupName>());
     Ok(InviteRequest {
         worker_label: typed("invite-label"),
-        group: group.transpose().map_err(|error| error.to_string())?,
+        group: group.transpose().map_err(|error| {
+            browser::focus("invite-group");
+            format!("The name of a group {error}, such as my-lab.")
+        })?,
         ttl_sec: seconds.filter(|it| *it <= DAY_SEC),
         valid_days: seconds
             .filter(|it| *it > DAY_SEC)

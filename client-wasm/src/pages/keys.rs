@@ -7,6 +7,7 @@ use serde::Deserialize;
 
 use crate::api;
 use crate::browser;
+use crate::components::copy::copy_button;
 use crate::components::elements::{
     Element, alert, button, el, keyed, labelled, option, table_row, table_with_body, titled,
 };
@@ -133,9 +134,13 @@ impl Keys {
                 "Copy the key of {name} now. It is not shown again."
             )))
             .child(
-                el("code#new-key")
-                    .set("translate", "no")
-                    .text(self.secret.get()),
+                el("div.copy")
+                    .child(
+                        el("code#new-key")
+                            .set("translate", "no")
+                            .text(self.secret.get()),
+                    )
+                    .child(copy_button("new-key", "the key")),
             );
         Some(notice.view())
     }
