@@ -2,6 +2,8 @@
 
 import init, { start_page } from '{{sibling:client.js}}';
 import { make } from '{{sibling:dom.js}}';
+// It must follow another tab's sign-out before the dashboard reads the stored key.
+import '{{sibling:tab-key.js}}';
 
 /** @type {(error: unknown) => [heading: string, advice: string]} */
 const explain = (error) => {

@@ -3,7 +3,7 @@
 
 import { ApiError, sendRequest } from '{{sibling:requests.js}}';
 
-/** It starts like the names of the forms in `src/storage.rs`, so signing out removes it. */
+/** It starts like the names in `src/storage.rs`, so signing out and any change of key remove it. */
 const UNANSWERED = 'cluster_client_forms:unanswered';
 
 /**

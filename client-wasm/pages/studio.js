@@ -13,6 +13,7 @@ const MODULES = [
   [() => import('{{later:parts.js}}'), 'showPart'],
   [() => import('{{later:requests.js}}'), 'sendRequest'],
   [() => import('{{later:post-once.js}}'), 'postOnce'],
+  [() => import('{{later:tab-key.js}}'), 'adoptKey'],
 ];
 
 /**

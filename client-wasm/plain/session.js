@@ -4,6 +4,7 @@
 // A page of this kind has `#closed` with the form `#sign-in`, and `#open` with everything else.
 
 import { ApiError, explain, sendRequest } from '{{sibling:requests.js}}';
+import { adoptKey } from '{{sibling:tab-key.js}}';
 
 const KEY = 'cluster_client_token';
 
@@ -18,10 +19,9 @@ let key = (() => {
   }
 })();
 
-const keep = (value) => {
-  key = value;
+const forgetKey = () => {
+  key = null;
   try {
-    if (value !== null) return sessionStorage.setItem(KEY, value);
     sessionStorage.removeItem(KEY);
     localStorage.removeItem(KEY);
   } catch {}
@@ -37,7 +37,7 @@ const show = (isOpen) => {
 
 /** Asks for the key again, because it is not accepted. `hint` says what may be wrong with it. */
 export const close = (hint = 'This key is not accepted.') => {
-  keep(null);
+  forgetKey();
   show(false);
   element('key-error').textContent = hint;
   element('key').focus();
@@ -54,6 +54,7 @@ export const whenOpen = (opened) => {
       element('key-error').textContent = explain(thrown);
       return;
     }
+    if (!adoptKey(key)) return;
     element('key-error').textContent = '';
     element('key').value = '';
     show(true);
@@ -61,7 +62,7 @@ export const whenOpen = (opened) => {
   };
   element('sign-in').addEventListener('submit', (event) => {
     event.preventDefault();
-    keep(element('key').value.trim());
+    key = element('key').value.trim();
     attempt();
   });
   if (key === null) show(false);

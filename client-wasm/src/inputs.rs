@@ -1,4 +1,4 @@
-//! Signals for the form inputs. They outlive the forms, so the input survives another sign-in.
+//! Signals for the form inputs. They outlive the forms, so the input survives another sign-in with the same key.
 
 use std::sync::Arc;
 

@@ -12,6 +12,7 @@ use crate::drafts;
 use crate::follow::follow;
 use crate::form::Field;
 use crate::inputs::Inputs;
+use crate::lazy::call_lazy;
 use crate::route::Route;
 use crate::state::{Access, Event, Key};
 use crate::storage;
@@ -58,7 +59,11 @@ pub(crate) async fn resume_with(store: Store, typed: Inputs, key: Key) {
 }
 
 async fn complete_sign_in(store: Store, typed: Inputs, key: Key, check: AuthCheck) {
-    storage::save_key(&key);
+    let is_adopted = call_lazy("adoptKey", &[key.0.as_str().into()]).await;
+    if !is_adopted.is_some_and(|it| it.is_truthy()) {
+        // The page is reloading, because it has the data of another key.
+        return;
+    }
     store.apply(Event::Identified(check.key.zip(check.role)));
     store.apply(Event::Recovered);
     store.apply(Event::SignedIn(key));

@@ -1,16 +1,23 @@
 //! Browser storage for the API key and the forms: per tab, or per device for a key that the user wants remembered.
+//!
+//! `pages/tab-key.js` stores the tab's key, and clears the tab's storage when that key changes.
 
 use web_sys::Storage;
 
+use crate::browser;
 use crate::inputs::Forms;
 use crate::invite::LatestInvite;
 use crate::route::Route;
 use crate::state::Key;
 
+/// The start of all names in a tab's storage.
+const PREFIX: &str = "cluster_client_";
 const KEY: &str = "cluster_client_token";
 const INVITE: &str = "cluster_client_invite";
 /// The start of the name of each route's forms.
 const FORMS: &str = "cluster_client_forms:";
+/// Other tabs sign out when this changes.
+const SIGN_OUT: &str = "cluster_client_signed_out";
 /// The session token that the volunteer's page stores.
 const WORKER_TOKEN: &str = "cluster_session_token";
 
@@ -22,11 +29,6 @@ pub(crate) fn has_volunteered() -> bool {
 pub(crate) fn load_key() -> Option<Key> {
     let remembered = || device_storage()?.get_item(KEY).ok().flatten();
     load(KEY).or_else(remembered).map(Key)
-}
-
-/// Stores the key for this tab.
-pub(crate) fn save_key(key: &Key) {
-    keep(KEY, &key.0);
 }
 
 /// Stores the key for all tabs, until sign-out.
@@ -68,12 +70,14 @@ pub(crate) fn forget_invite() {
     remove(INVITE);
 }
 
-pub(crate) fn forget_all() {
+/// Removes the key and this tab's data, and has the other tabs do the same.
+pub(crate) fn sign_out() {
     forget_key();
-    forget_invite();
+    let now = browser::now().0.to_string();
+    let _ = device_storage().map(|storage| storage.set_item(SIGN_OUT, &now));
     let Some(storage) = storage() else { return };
     let names = (0..storage.length().unwrap_or(0)).filter_map(|at| storage.key(at).ok()?);
-    for name in Vec::from_iter(names.filter(|it| it.starts_with(FORMS))) {
+    for name in Vec::from_iter(names.filter(|it| it.starts_with(PREFIX))) {
         remove(&name);
     }
 }

@@ -114,7 +114,7 @@ impl Store {
     }
 
     pub(crate) fn sign_out(self) {
-        storage::forget_all();
+        storage::sign_out();
         self.invite.set(None);
         self.subscription.set_value(None);
         self.apply(Event::SignedOut);
