@@ -10,10 +10,12 @@ use std::path::{Path, PathBuf};
 use build_pages::{BuildError, RELEASE_PAGES_TARGET, python_client_modules};
 
 /// Source paths of the pages, relative to the repository.
-const SOURCES: [&str; 16] = [
+const SOURCES: [&str; 18] = [
     "Cargo.lock",
     "Cargo.toml",
     "client-wasm",
+    "clients/js/src/secret-scanner.js",
+    "clients/python/src/cluster_client/_transport/secret_patterns.json",
     "examples",
     "shared",
     "worker-wasm/Cargo.toml",

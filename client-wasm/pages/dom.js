@@ -57,9 +57,10 @@ export const showCommand = (title, detail, command) => {
  * @param {string} detail
  * @param {string} action the label of the confirming button
  * @param {Element} [field] an input for the action; without one, the action counts as destructive
+ * @param {string} [refusal] the label of the other button
  * @returns {Promise<boolean>}
  */
-export const confirmed = (question, detail, action, field) =>
+export const confirmed = (question, detail, action, field, refusal = field ? 'Cancel' : 'Keep') =>
   new Promise((resolve) => {
     const dialog = make(
       'dialog',
@@ -70,7 +71,7 @@ export const confirmed = (question, detail, action, field) =>
         field,
         make('div.actions', {},
           make(field ? 'button.primary' : 'button.danger', { value: 'yes' }, action),
-          make('button', { value: 'no', autofocus: !field }, field ? 'Cancel' : 'Keep'))),
+          make('button', { value: 'no', autofocus: !field }, refusal))),
     );
     document.body.append(dialog);
     dialog.showModal();

@@ -32,19 +32,16 @@ const consents = () => {
   return true;
 };
 
-const SEARCHED_BYTES = 8 << 20;
-
 /**
- * Whether a request's body contains the key as text. A file is read in overlapping parts.
- * @param {BodyInit | null | undefined} body
+ * Throws an `ApiError` if a request's body has the API key, or another secret that the user does not want to send.
  * @param {string} key
+ * @param {string} path
+ * @param {Blob | string} body
  */
-const hasKey = async (body, key) => {
-  if (!(body instanceof Blob)) return typeof body === 'string' && body.includes(key);
-  for (let start = 0; start < body.size; start += SEARCHED_BYTES) {
-    if ((await body.slice(start, start + SEARCHED_BYTES + key.length).text()).includes(key)) return true;
-  }
-  return false;
+const checkSecrets = async (key, path, body) => {
+  const { secretProblem } = await import('{{later:secrets.js}}');
+  const problem = await secretProblem(body, key, path.startsWith('api/datasets') ? 'rows' : 'file');
+  if (problem) throw new ApiError(400, problem);
 };
 
 /**
@@ -64,9 +61,7 @@ export const sendRequest = async (key, path, init = {}) => {
   } catch {
     throw new ApiError(401, 'This is not a valid API key.');
   }
-  if (await hasKey(init.body, key)) {
-    throw new ApiError(400, 'This contains your API key, which volunteers could read, so it was not sent. Remove the key from it.');
-  }
+  if (init.body instanceof Blob || typeof init.body === 'string') await checkSecrets(key, path, init.body);
   const response = await fetch(request);
   if (response.ok) return response;
   const { error, hint } = await response.json().catch(() => ({}));

@@ -53,7 +53,7 @@ export interface ClusterOptions extends Abortable, AccessOptions, Pick<JobOption
   readonly key?: string;
   /** True: sends the key over plain HTTP also to a public address, where others can read it. */
   readonly allowPlainHttp?: boolean;
-  /** The variables and command-line options, such as `HF_TOKEN`, whose values may go to devices although they look secret. */
+  /** The names, such as `HF_TOKEN` or `password`, whose values may go to devices although they look secret. */
   readonly allowSecrets?: readonly string[];
   /** Lets several clients or processes of one key share warm executors. Random if it is left out. */
   readonly session?: string;
@@ -196,7 +196,8 @@ export class Cluster {
     }
     if (await isProject(program)) {
       const dataset = options.items === undefined ? undefined : await this.#idOf(options.items, options.signal);
-      [program, options] = await bundled(program as string | URL, options, dataset, this.#http.variables());
+      const allowed = [...this.#http.secrets.allowedNames, ...Object.keys(options.env ?? {})].join(',');
+      [program, options] = await bundled(program as string | URL, options, dataset, { ...this.#http.variables(), CLUSTER_ALLOW_SECRETS: allowed });
     }
     const { args, files = {}, items, reducer, signal, uses = {}, ...fields } = options;
     const draft = new Draft(this.#http, withRequiredGroup(fields), signal);

@@ -26,6 +26,12 @@ export function commandLine(): readonly string[] {
   return Deno?.args ?? process?.argv ?? [];
 }
 
+/** Whether a text is the path of a file or directory on this machine. Deno would have to ask for permission. */
+export function isLocalPath(text: string): boolean {
+  const { Deno, process } = globalThis as { Deno?: Deno; process?: Partial<NodeJS.Process> };
+  return Deno === undefined && process?.getBuiltinModule?.('fs').existsSync(text) === true;
+}
+
 /** Returns the base URL of the current page, or `undefined` outside a browser page. */
 export function serverOfPage(): string | undefined {
   const { document, location } = globalThis as Partial<Pick<typeof globalThis, 'document' | 'location'>>;

@@ -21,6 +21,8 @@ export type Files = Readonly<Record<string, FileContent>>;
 /** The inline limit for code and for args. Servers accept 32 KiB of each by default. */
 const MAX_INLINE_BYTES = 16 << 10;
 const MAX_NAME_LENGTH = 120;
+/** The directory of the files that `cluster bundle` generates. */
+const BUNDLED = '.cluster/';
 
 /** The time zone and locale of this process. Node reports placeholders if `TZ` or `LANG` is empty, and devices know none of them. */
 function ownRegion(): { timeZone: string; locale: string } {
@@ -64,6 +66,7 @@ export class Draft {
   }
 
   async #addFile(name: string, bytes: Bytes): Promise<void> {
+    if (name.startsWith(BUNDLED)) this.#http.secrets.markBundled(bytes);
     this.#names[name] = await this.#store(bytes);
   }
 

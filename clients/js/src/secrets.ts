@@ -1,23 +1,28 @@
 /**
- * Refuses to send the client's API key, or another secret of this process, to devices.
+ * Refuses to send secrets to devices: the client's API key, the secrets of this process, and those that the `Scanner` finds.
  *
  * Content is searched as bytes, after it is encoded and before it is hashed or compressed. So code, arguments, files,
  * datasets and options all pass the same check.
  */
 
-import { commandLine, environment } from './platform.ts';
+import { commandLine, environment, isLocalPath } from './platform.ts';
+import patterns from './secret-patterns.ts';
+import { Rules, Scanner, anyOf, snakeCase } from './secret-scanner.js';
 
 type Bytes = Uint8Array<ArrayBuffer>;
 
-const SECRET_NAME = /token(?!i[sz])|secret|passw|passphrase|credential|(?:api|access|private)key/i;
+const RULES = new Rules(patterns);
+const SECRET_NAME = anyOf(patterns.variables.secret);
 /** These names can be harmless, as in `--sort-key customer`, so a plain word is no secret under them. */
-const AMBIGUOUS_NAME = /(?:^|[-_])(?:key|pass)(?:$|[-_])/i;
-const PLAIN_WORD = /^(?:[a-z_]{1,15}|\d{1,15})$/i;
+const AMBIGUOUS_NAME = anyOf(patterns.variables.ambiguous);
+const PLAIN_WORD = anyOf(patterns.variables.plain);
 /** Matches the names of variables and options that describe a secret, but do not hold it. */
-const REFERENCE_NAME = /[-_](?:file|path|dir|url|id|name|type|user|username)$/i;
-const URL_PASSWORD = /^[\w+.-]+:\/\/[^/:@]*:([^/@]+)@/;
-/** Secrets shorter than this are not searched for, because they occur in ordinary data by chance. */
-const MIN_SECRET_LENGTH = 8;
+const REFERENCE_NAME = anyOf(patterns.variables.reference);
+const URL_PASSWORD = anyOf(patterns.variables.urlPassword);
+/** Small buffers are part of a job's JSON, or of a string in it. */
+const INLINE_BYTES = /"\$bytes\\*":\\*"([A-Za-z0-9+/]+)/g;
+/** A shorter API key is not searched for, because it could match unrelated data. */
+const MIN_KEY_LENGTH = 8;
 /** The chunks of a stream overlap by this much, so that a secret on a boundary is found. */
 const OVERLAP_BYTES = 16 << 10;
 /**
@@ -41,36 +46,89 @@ export class SecretSearch {
   readonly #key: string;
   readonly #allowedNames: readonly string[];
   readonly #allowedValues = new Set<string>();
+  /** The columns in the jobs so far. The last job of a map may have too few rows to show them. */
+  readonly #columns = new Set<string>();
+  readonly #bundled = new WeakSet<Bytes>();
 
-  /** `allowedNames` are the variables and options whose values the caller sends on purpose. */
+  /** `allowedNames` are the names of the values that the caller sends on purpose. */
   constructor(key: string, allowedNames: readonly string[] = []) {
     this.#key = key.trim();
     this.#allowedNames = allowedNames;
   }
 
-  /** Lets values pass that the caller sends on purpose. API keys never do. */
-  allow(values: readonly string[]): void {
-    for (const value of values) this.#allowedValues.add(URL_PASSWORD.exec(value)?.[1] ?? value);
+  /** The names of `allowSecrets` and of `CLUSTER_ALLOW_SECRETS`. */
+  get allowedNames(): string[] {
+    return [...this.#allowedNames, ...(environment()['CLUSTER_ALLOW_SECRETS']?.match(/[^, ]+/g) ?? [])];
   }
 
-  /** Returns `content`, or throws a `TypeError` if it has a secret. */
+  /** Lets values pass that the caller sends on purpose. API keys never do. */
+  allow(values: readonly string[]): void {
+    for (const value of values) this.#allowedValues.add(value);
+  }
+
+  /**
+   * Searches a file of `cluster bundle` only for known values. The command has scanned the user's own sources, and the
+   * examples in published packages have passwords.
+   */
+  markBundled(content: Bytes): void {
+    this.#bundled.add(content);
+  }
+
+  /** Returns a file's `content`, or throws a `TypeError` if it has a secret. */
   checked(content: Bytes): Bytes {
-    const found = firstIn(this.#needles(), content);
-    if (found !== undefined) throw new TypeError(found.problem);
+    this.#checkKnown(content);
+    if (!this.#bundled.has(content)) this.#checkScanned(new Scanner(RULES, 'file'), [content]);
     return content;
   }
 
-  /** Checks content that arrives in chunks. */
-  async *stream(chunks: AsyncIterable<Bytes>): AsyncGenerator<Bytes> {
-    let held = new Uint8Array();
+  /** Does the same for the JSON of a job, which it encodes. */
+  checkedJob(json: string): Bytes {
+    const content = encoder.encode(json);
+    this.#checkKnown(content);
+    const buffers = json.matchAll(INLINE_BYTES).flatMap(([, base64 = '']) => (base64.length % 4 === 1 ? [] : [Uint8Array.fromBase64(base64)]));
+    this.#checkScanned(new Scanner(RULES, 'file', this.#columns), [content, ...buffers]);
+    return content;
+  }
+
+  /** Checks a dataset that arrives in chunks, and of which nothing is sent until there are `firstPartBytes`. */
+  async *stream(chunks: AsyncIterable<Bytes>, firstPartBytes: number): AsyncGenerator<Bytes> {
+    const scanner = new Scanner(RULES, 'rows');
+    let [held, bytes] = [new Uint8Array(), 0];
     for await (const chunk of chunks) {
       const joined = new Uint8Array(held.length + chunk.length);
       joined.set(held);
       joined.set(chunk, held.length);
-      yield this.checked(joined).subarray(0, -OVERLAP_BYTES);
+      this.#checkKnown(joined);
+      scanner.push(chunk);
+      bytes += chunk.length;
+      // The first rows alone may not show that a name is a column.
+      if (bytes >= firstPartBytes) this.#checkScanned(scanner, []);
+      yield joined.subarray(0, -OVERLAP_BYTES);
       held = joined.subarray(-OVERLAP_BYTES);
     }
+    scanner.finish();
+    this.#checkScanned(scanner, []);
     yield held;
+  }
+
+  #checkKnown(content: Bytes): void {
+    const found = firstIn(this.#needles(), content);
+    if (found !== undefined) throw new TypeError(found.problem);
+  }
+
+  /** Scans whole `contents`, and throws for what the scanner has found so far. */
+  #checkScanned(scanner: Scanner, contents: readonly Uint8Array[]): void {
+    for (const content of contents) {
+      scanner.push(content);
+      scanner.finish();
+    }
+    const refused = scanner.findings().filter(({ name, value }) => !this.#isAllowed(name, value));
+    if (refused[0] === undefined) return;
+    throw new TypeError(problemOf(`The code or data has ${refused[0].description}, which`, refused.map(({ name }) => name)));
+  }
+
+  #isAllowed(name: string, value: string): boolean {
+    return this.allowedNames.includes(name) || this.#allowedValues.values().some((allowed) => allowed.includes(value));
   }
 
   /**
@@ -79,14 +137,15 @@ export class SecretSearch {
    */
   #needles(): Needle[] {
     const variables = environment();
-    const keys = [this.#key, variables['CLIENT_API_KEY']?.trim() ?? ''].filter((key) => key.length >= MIN_SECRET_LENGTH);
+    const keys = [this.#key, variables['CLIENT_API_KEY']?.trim() ?? ''].filter((key) => key.length >= MIN_KEY_LENGTH);
     const others = [...namedSecrets(Object.entries(variables)), ...namedSecrets(optionsOf(commandLine()))];
-    for (const [name, value] of others) if (this.#allowedNames.includes(name)) this.#allowedValues.add(value);
-    const needles = keys.flatMap((key) => needlesOf(key, KEY_PROBLEM));
+    for (const [name, value] of others) if (this.allowedNames.includes(name)) this.#allowedValues.add(value);
+    const needles = keys.flatMap((key) => needlesOf(formsOf(key), KEY_PROBLEM));
     for (const [name, value] of others) {
-      if (this.#allowedValues.has(value) || keys.includes(value)) continue;
-      const advice = `Leave it out, or allow it with new Cluster({ allowSecrets: ['${name}'] })`;
-      needles.push(...needlesOf(value, `The value of ${name} looks like a secret, so it was not sent to devices, whose owners could read it. ${advice}`));
+      if (this.#isAllowed(name, value) || keys.includes(value)) continue;
+      // A plain word or number could occur by chance, so it must be a whole string.
+      const forms = PLAIN_WORD.test(value) ? [`"${value}"`, `"${value}\\`] : formsOf(value);
+      needles.push(...needlesOf(forms, problemOf(`The value of ${name}`, [name])));
     }
     return needles;
   }
@@ -118,8 +177,18 @@ function firstIn(needles: readonly Needle[], content: Uint8Array): Needle | unde
   return undefined;
 }
 
-function needlesOf(secret: string, problem: string): Needle[] {
-  return [...textForms(secret), ...base64Forms(secret)].map((text) => ({ bytes: encoder.encode(text), problem }));
+function problemOf(subject: string, names: readonly string[]): string {
+  const list = Array.from(new Set(names), (name) => `'${name}'`).join(', ');
+  const advice = `Leave it out, or allow it with new Cluster({ allowSecrets: [${list}] })`;
+  return `${subject} looks like a secret, so it was not sent to devices, whose owners could read it. ${advice}`;
+}
+
+function needlesOf(forms: readonly string[], problem: string): Needle[] {
+  return forms.map((text) => ({ bytes: encoder.encode(text), problem }));
+}
+
+function formsOf(secret: string): string[] {
+  return [...textForms(secret), ...base64Forms(secret)];
 }
 
 /**
@@ -146,9 +215,10 @@ function base64Forms(value: string): string[] {
 /** Selects the values whose names suggest a secret, and the passwords in URLs. */
 function namedSecrets(entries: readonly (readonly [string, string | undefined])[]): [name: string, secret: string][] {
   return entries.flatMap(([name, value = '']): [string, string][] => {
-    const isSecret = SECRET_NAME.test(name) || (AMBIGUOUS_NAME.test(name) && !PLAIN_WORD.test(value));
-    const secret = URL_PASSWORD.exec(value)?.[1] ?? (isSecret && !REFERENCE_NAME.test(name) ? value : '');
-    return secret.length >= MIN_SECRET_LENGTH && secret.length <= OVERLAP_BYTES ? [[name, secret]] : [];
+    const [words, text] = [snakeCase(name), value.trim()];
+    const isSecret = SECRET_NAME.test(words) || (AMBIGUOUS_NAME.test(words) && !PLAIN_WORD.test(text));
+    const secrets = [URL_PASSWORD.exec(text)?.[1] ?? '', isSecret && !REFERENCE_NAME.test(words) && !isLocalPath(text) ? text : ''];
+    return secrets.filter(({ length }) => length >= patterns.minLength && length <= OVERLAP_BYTES).map((secret) => [name, secret]);
   });
 }
 

@@ -122,7 +122,7 @@ async function bodyOf(bytes: Bytes, type: string): Promise<Content> {
 
 /** Builds a JSON request body, compressed if that helps. */
 export async function jsonBody(http: Http, json: string): Promise<Content> {
-  return bodyOf(http.secrets.checked(new TextEncoder().encode(json)), 'application/json');
+  return bodyOf(http.secrets.checkedJob(json), 'application/json');
 }
 
 async function isStored(http: Http, path: string, signal?: AbortSignal): Promise<boolean> {
@@ -159,7 +159,7 @@ export async function createDataset(
   const request = { method: 'POST', path, signal, limitMs: READ_LIMIT_MS } as const;
   let first: Bytes = new Uint8Array();
   const files: string[] = [];
-  for await (const piece of pieces(http.secrets.stream(content instanceof Blob ? slices(content) : content))) {
+  for await (const piece of pieces(http.secrets.stream(content instanceof Blob ? slices(content) : content, PIECE_BYTES))) {
     if (files.length === 0 && piece.length <= MAX_DIRECT_BYTES) first = piece;
     else files.push(await storeChecked(http, piece, signal));
   }

@@ -1,15 +1,22 @@
 /** What a server receives when code or data contains the API key or another secret. */
 
 import assert from 'node:assert/strict';
+import { readFile } from 'node:fs/promises';
 import { type TestContext, test } from 'node:test';
 
 import { Cluster, type ClusterOptions } from '../src/index.ts';
+import patterns from '../src/secret-patterns.ts';
 import { SecretSearch } from '../src/secrets.ts';
 import { type Results, broken, echo, first } from './calls-mock.ts';
 import { type MockRequest, json } from './mock.ts';
 
 const KEY = 'made-up-key-5f1c9a7e3b2d4c6a';
 const HAS_KEY = { name: 'TypeError', message: /^Your API key is in the code or data/ };
+const VECTORS = JSON.parse(await readFile(new URL('../../testdata/secrets.json', import.meta.url), 'utf8')) as {
+  files: [text: string, names: string[]][];
+  rows: [text: string, names: string[]][];
+  variables: [name: string, value: string, sent: string, isSecret: boolean][];
+};
 const same = (value: unknown): unknown => value;
 
 /** A mock response that echoes each item. Items with files give `null`, because the mock serves no files. */
@@ -53,6 +60,7 @@ for (const [place, send] of Object.entries(SENDERS)) {
     const { cluster, asked } = await start(t);
     await assert.rejects(send(cluster, `before ${KEY} after`), HAS_KEY);
     await assert.rejects(send(cluster, 'before the made-up-token'), /value of HF_TOKEN .*allowSecrets/);
+    await assert.rejects(send(cluster, '{"dbPassword": "made-up-41f07be29a6c"}'), /value for dbPassword.*allowSecrets: \['dbPassword'\]/);
     assert.ok(asked.every(({ body }) => !body.includes('made-up')));
     await send(cluster, 'harmless');
   });
@@ -105,4 +113,60 @@ void test('the env option sends a secret, but never the API key', async (t) => {
   await cluster.run('return 1', { env: { HF_TOKEN: 'made-up-token' } });
   await assert.rejects(cluster.run('return 1', { env: { CLIENT_API_KEY: KEY } }), HAS_KEY);
   assert.deepEqual(asked.map(({ body }) => (JSON.parse(body) as { env: unknown }).env), [{ HF_TOKEN: 'made-up-token' }]);
+});
+
+void test('the patterns are a copy of the file that the other senders read', async () => {
+  const original = new URL('../../python/src/cluster_client/_transport/secret_patterns.json', import.meta.url);
+  assert.deepEqual(patterns, JSON.parse(await readFile(original, 'utf8')));
+});
+
+/** Returns the sorted names that a refusal advises to allow. */
+async function refusedNames(send: () => unknown): Promise<string[]> {
+  try {
+    await send();
+    return [];
+  } catch (error) {
+    assert.match(String(error), /allowSecrets/);
+    return Array.from(String(error).matchAll(/'(.+?)'/g), ([, name = '']) => name).sort();
+  }
+}
+
+void test('the secrets of the vectors are found', async (t) => {
+  const search = new SecretSearch(KEY);
+  setVariables(t, {});
+  for (const [text, names] of VECTORS.files) {
+    for (const content of [Buffer.from(text), Buffer.from(`\ufeff${text}`, 'utf16le')]) {
+      assert.deepEqual(await refusedNames(() => search.checked(content)), names, text);
+    }
+    for (const value of [`\n${text}\n`, { $bytes: Buffer.from(text).toString('base64') }]) {
+      assert.deepEqual(await refusedNames(() => new SecretSearch(KEY).checkedJob(JSON.stringify(value))), names, text);
+    }
+    new SecretSearch(KEY, names).checked(Buffer.from(text));
+  }
+  for (const [text, names] of VECTORS.rows) {
+    const padded = Buffer.from(text.padStart(900, '\n').padEnd(1800, '\n'));
+    const chunks = new ReadableStream({
+      start(controller) {
+        for (let at = 0; at < padded.length; at += 7) controller.enqueue(padded.subarray(at, at + 7));
+        controller.close();
+      },
+    });
+    assert.deepEqual(await refusedNames(async () => {
+      for await (const chunk of search.stream(chunks, Infinity)) assert.ok(chunk);
+    }), names, text);
+  }
+  for (const [name, value, sent, isSecret] of VECTORS.variables) {
+    process.env = { [name]: value };
+    assert.deepEqual(await refusedNames(() => search.checkedJob(JSON.stringify([sent]))), isSecret ? [name] : [], name);
+  }
+});
+
+void test('a named secret is sent if the environment allows it, and a column always', async (t) => {
+  const { cluster } = await start(t);
+  setVariables(t, { CLUSTER_ALLOW_SECRETS: 'other,password' });
+  await cluster.submit(same, { password: 'made-up-41f07be29a6c' });
+  const rows = Array.from({ length: 12 }, (_, n) => ({ token: `41f07be29a6c${String(n)}` }));
+  await cluster.submit(same, rows);
+  await cluster.submit(same, rows[0]);
+  await assert.rejects(cluster.submit(same, { apiToken: 'made-up-41f07be29a6c' }), /apiToken/);
 });

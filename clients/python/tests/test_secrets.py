@@ -1,12 +1,15 @@
-"""Tests that the API key is never uploaded with code or data, and other secrets only if `env` names them."""
+"""Tests that the API key is never uploaded with code or data, and other secrets only if the user allows them."""
 
 import base64
+import collections
+import dataclasses
 import io
 import json
 import os
 import pickle
 import re
 import sys
+import types
 import warnings
 import zipfile
 from pathlib import Path
@@ -17,12 +20,22 @@ import server
 from cluster_client import Cluster, ClusterExecutor, DeviceDiffers, SecretUpload
 from cluster_client._packing._packages._wheels import write_wheel
 from cluster_client._transport import _storage
-from cluster_client._transport._secrets import Secrets
+from cluster_client._transport._named_secrets import named_secrets
+from cluster_client._transport._secret_scanner import Scanner
+from cluster_client._transport._secrets import UNPUBLISHED_WHEEL, Secrets
 
 MASK = "*" * len(server.KEY)
 # A fake secret. It is computed, so that the source of the functions below does not contain it.
 TOKEN = "ghp_" + "5f1c9a7e" * 3
 CONFIG = {}
+DB_PASSWORD = None
+VECTORS = json.loads((Path(__file__).parents[2] / "testdata/secrets.json").read_text("utf-8"))
+Login = collections.namedtuple("Login", "user password")
+
+
+@dataclasses.dataclass
+class Settings:
+    password: str
 
 
 def stored(state):
@@ -169,25 +182,7 @@ def test_a_secret_listed_in_the_env_option_is_sent(state, monkeypatch, env):
         assert pool.submit(echo, TOKEN).result() == TOKEN
 
 
-@pytest.mark.parametrize(
-    ("name", "value", "sent", "is_found"),
-    [
-        ("AWS_SECRET_ACCESS_KEY", "wJalr/K7MDENG+bPx", "wJalr/K7MDENG+bPx", True),
-        ("OPENAI_API_KEY", "sk-1234abcd", "Bearer sk-1234abcd", True),
-        ("API_TOKEN", TOKEN, f"Basic {base64.b64encode(f'me:{TOKEN}'.encode()).decode()}", True),
-        ("PGPASSWORD", "hunter2", "password=hunter2", True),
-        ("dbPassword", 'pä"ss\\wort', 'pä"ss\\wort', True),
-        ("DB_PASSWORD", "postgres", "postgres", True),
-        ("DB_PASSWORD", "postgres", "import postgres", False),
-        ("DATABASE_URL", "postgres://app:s3cr3t-99@db/app", "s3cr3t-99", True),
-        ("SORT_KEY", "timestamp", "timestamp", False),
-        ("TOKENIZER", "bert-base-uncased", "bert-base-uncased", False),
-        ("MAX_TOKENS", "1000000", "1000000", False),
-        ("USE_TOKEN", "false", "false", False),
-        ("TOKEN_FILE", "secrets/token.txt", "secrets/token.txt", False),
-        ("APPLICATION_CREDENTIALS", __file__, __file__, False),
-    ],
-)
+@pytest.mark.parametrize(("name", "value", "sent", "is_found"), VECTORS["variables"])
 @pytest.mark.parametrize("place", ["variable", "option", "assignment"])
 def test_names_and_values_decide_what_counts_as_a_secret(monkeypatch, place, name, value, sent, is_found):
     if place == "variable":
@@ -198,3 +193,81 @@ def test_names_and_values_decide_what_counts_as_a_secret(monkeypatch, place, nam
     secrets = Secrets(server.KEY)
     for content in pickle.dumps([sent], 5), json.dumps([sent], ensure_ascii=False).encode():
         assert bool(secrets.scan(content).secrets) == is_found
+
+
+def names_of(findings):
+    return sorted({it.name for it in findings})
+
+
+def test_the_secrets_of_the_vectors_are_found():
+    for text, names in VECTORS["files"]:
+        inline = json.dumps([base64.b64encode(text.encode()).decode()]).encode()
+        for content in text.encode(), text.encode("utf-16"), json.dumps(f"\n{text}\n").encode(), inline:
+            assert names_of(named_secrets(content, has_base64=True)) == names, text
+    for text, names in VECTORS["rows"]:
+        scanner, content = Scanner(is_rows=True), text.center(1500, "\n").encode()
+        for start in range(0, len(content), 7):
+            scanner.push(content[start : start + 7])
+        scanner.finish()
+        assert names_of(scanner.findings()) == names, text
+
+
+@pytest.mark.parametrize(
+    "holder",
+    [
+        lambda it: {"database": {"user": "lab", "password": it}},
+        lambda it: [it, {"password": ""}, {"password": it}],
+        lambda it: {"padding": "a" * 100_000, "password": it.encode()},
+        lambda it: collections.OrderedDict(password=it),
+        lambda it: types.SimpleNamespace(password=it),
+        lambda it: Settings(it),
+        lambda it: Login("lab", it),
+        lambda it: f"host=db password={it}",
+    ],
+)
+def test_a_named_secret_in_an_argument_or_a_global_is_sent_only_on_purpose(state, monkeypatch, holder):
+    value = holder(TOKEN)
+    monkeypatch.setitem(CONFIG, "value", value)
+    with ClusterExecutor() as pool:
+        for call in (echo, value), (read_config, "value"):
+            error = pool.submit(*call).exception()
+            assert isinstance(error, SecretUpload) and str(error).endswith("CLUSTER_ALLOW_SECRETS=password")
+            assert TOKEN not in str(error)
+        assert (state.jobs, state.files) == ([], {})
+        monkeypatch.setenv("CLUSTER_ALLOW_SECRETS", "other,password")
+        assert pool.submit(echo, value).result() == value
+
+
+def test_a_secret_is_found_by_the_name_of_a_global_a_closure_or_a_parameter(state, monkeypatch):
+    monkeypatch.setitem(globals(), "DB_PASSWORD", api_key := TOKEN)
+    with ClusterExecutor() as pool:
+        assert "for DB_PASSWORD" in str(pool.submit(lambda: DB_PASSWORD).exception())
+        assert "for api_key" in str(pool.submit(lambda: api_key).exception())
+        assert "for token" in str(pool.submit(dict, token=TOKEN).exception())
+    assert (state.jobs, state.files) == ([], {})
+
+
+def test_a_named_secret_is_refused_in_json_calls_files_and_datasets(state, tmp_path_factory):
+    (file := tmp_path_factory.mktemp("caller").resolve() / "settings.yaml").write_text(f"password: {TOKEN}")
+    with ClusterExecutor(share=file) as pool, pytest.raises(SecretUpload, match=r"settings\.yaml contains a value for"):
+        pool.submit(echo, file).result()
+    with Cluster() as cluster:
+        assert isinstance(cluster.submit(echo, {"password": TOKEN}).exception(), SecretUpload)
+        with pytest.raises(SecretUpload, match="A dataset contains a value for password"):
+            cluster.dataset([{"n": n, "password": TOKEN} for n in range(3)])
+    assert (state.jobs, state.files, state.datasets) == ([], {}, [])
+
+
+@pytest.mark.parametrize("client", [ClusterExecutor, Cluster])
+def test_names_of_columns_and_lists_of_names_are_no_secrets(state, client):
+    rows = [{"token": f"{TOKEN}{n}", "password": f"hunter{n}"} for n in range(12)]
+    with client(progress=False) as pool:
+        assert list(pool.map(echo, rows, chunksize=1, buffersize=1)) == rows
+        assert pool.submit(echo, ["password", "username"]).result() == ["password", "username"]
+
+
+@pytest.mark.parametrize(("origin", "names"), [(b"", []), (UNPUBLISHED_WHEEL, ["password"])])
+def test_only_unpublished_packages_are_searched_by_names(tmp_path, origin, names):
+    files = [("a.py", f"password = {TOKEN!r}".encode()), ("a-1.dist-info/WHEEL", origin)]
+    write_wheel(wheel := tmp_path / "a-1-py3-none-any.whl", files)
+    assert names_of(Secrets(server.KEY).scan_wheel(wheel.read_bytes()).findings) == names

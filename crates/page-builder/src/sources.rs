@@ -24,6 +24,9 @@ const PAGE_DIRS: [&str; 3] = [
 /// The dashboard's editor as bundled by `cargo xtask editor`, and its asset name.
 const EDITOR_FILE: &str = "client-wasm/editor/bundle.js";
 pub(crate) const EDITOR: &str = "editor.js";
+/// The dashboard searches for secrets with the scanner of the JavaScript client, and the patterns of all senders.
+const SECRET_SCANNER: &str = "clients/js/src/secret-scanner.js";
+const SECRET_PATTERNS: &str = "clients/python/src/cluster_client/_transport/secret_patterns.json";
 /// The sandbox's `Math`, as compiled by `cargo xtask math`.
 pub(crate) const MATH_FILE: &str = "worker-wasm/libm/libm.wasm";
 /// The entry point of the runtime's Web Worker, and the scripts that are put in front of it to save requests.
@@ -47,7 +50,7 @@ pub(crate) fn files(root: &Path) -> Result<Vec<PathBuf>> {
     let modules = root.join(SANDBOX_DIR).join("trampoline");
     files.extend(trampoline::files(&modules)?);
     files.extend(gallery::files(root)?);
-    files.push(root.join(EDITOR_FILE));
+    files.extend([EDITOR_FILE, SECRET_SCANNER, SECRET_PATTERNS].map(|it| root.join(it)));
     Ok(files)
 }
 
@@ -57,6 +60,10 @@ pub(crate) fn collect(root: &Path, runtimes: &str) -> Result<Assets> {
     let editor = root.join(EDITOR_FILE);
     let editor = fs::read(&editor).with_context(|| editor.display().to_string())?;
     assets.add(EDITOR, editor)?;
+    let scanner = root.join(SECRET_SCANNER);
+    assets.add(name_of(&scanner), read_compact(&scanner)?)?;
+    let patterns = read(&root.join(SECRET_PATTERNS))?;
+    assets.add("secret-patterns.js", format!("export default {patterns}"))?;
     gallery::add(root, &mut assets)?;
     for directory in PAGE_DIRS {
         for file in files_in(&root.join(directory))? {

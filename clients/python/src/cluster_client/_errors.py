@@ -157,7 +157,7 @@ class UntrustedOutput(_WarningWithAdvice):
 
 
 class SecretUpload(CannotTravel, UserWarning):
-    """A call or a file holds a secret from an environment variable or an option, and so was not sent."""
+    """A call or a file holds a secret, such as a password or a private key, and so was not sent."""
 
 
 class RemoteError(ClusterError):

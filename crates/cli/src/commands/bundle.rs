@@ -5,6 +5,7 @@ use std::path::{self, PathBuf};
 
 use serde_json::{Map, json};
 
+use crate::connection::secret_search::SecretArgs;
 use crate::connection::settings::ServerArgs;
 use crate::job::program::{Program, ProgramArgs};
 use crate::job::{discovery, trial};
@@ -31,11 +32,14 @@ pub(crate) struct BundleArgs {
     #[arg(long)]
     gpu: bool,
     #[command(flatten)]
+    secrets: SecretArgs,
+    #[command(flatten)]
     server: ServerArgs,
 }
 
 /// Prints `code`, `requires`, and `files` with the path of each job file.
 pub(super) fn run(args: BundleArgs) -> Result<(), Failure> {
+    args.secrets.apply();
     let mut given = ProgramArgs::of(args.program, args.args_json, args.file);
     given.options.gpu = args.gpu;
     let mut program = Program::read(&given, &args.server, 0)?;

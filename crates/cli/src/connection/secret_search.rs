@@ -1,33 +1,82 @@
-//! Searches what a job sends for the API keys that the command knows, because volunteers can read all of it.
+//! The search for secrets in what a job sends, because volunteers can read all of it.
+//!
+//! `known` finds the values of API keys and of secret variables, and `scanner` finds values by their name or shape. The
+//! user may allow any secret but an API key.
 
-use std::fmt;
+mod known;
+mod patterns;
+mod scanner;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::{self, Read};
 use std::path::Path;
+use std::sync::{LazyLock, Mutex, PoisonError};
+use std::{env, fmt};
 
-use aho_corasick::{AhoCorasick, MatchKind};
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD as BASE64;
 use serde::Serialize;
-use setup::{mnemonic, secrets};
+use setup::secrets;
 
 use crate::connection::account::Account;
 use crate::connection::connection_file;
 use crate::terminal::failure::Failure;
 use crate::terminal::output;
+use known::Known;
+use patterns::PATTERNS;
+use scanner::{Finding, Scanner};
 
-/// No server accepts a shorter key, and it could match unrelated data.
-const MIN_KEY_BYTES: usize = 16;
+/// The environment variable with the names of the secrets that the user sends on purpose, separated by commas.
+const ALLOW: &str = "CLUSTER_ALLOW_SECRETS";
+
+static ENVIRONMENT: LazyLock<Known<Finding>> = LazyLock::new(Known::environment);
+/// The names that the user has allowed, each with its value if that is known. Like the variable, the flags hold for all
+/// that this process sends.
+static ALLOWED: LazyLock<Mutex<Vec<(String, String)>>> = LazyLock::new(|| {
+    let names = env::var(ALLOW).unwrap_or_default();
+    Mutex::new(names.split([',', ' ']).map(with_value).collect())
+});
+
+#[derive(Debug, Default, clap::Args)]
+pub(crate) struct SecretArgs {
+    /// Send the value with this name although it looks like a secret; volunteers can read it (repeatable) [env: CLUSTER_ALLOW_SECRETS]
+    #[arg(long, value_name = "NAME", value_delimiter = ',')]
+    allow_secret: Vec<String>,
+}
+
+impl SecretArgs {
+    pub(crate) fn apply(&self) {
+        allow(self.allow_secret.iter().map(|name| with_value(name)));
+    }
+}
+
+/// Lets the secrets with these names, and those within these values, pass every later search.
+pub(crate) fn allow(variables: impl IntoIterator<Item = (String, String)>) {
+    let mut allowed = ALLOWED.lock().unwrap_or_else(PoisonError::into_inner);
+    allowed.extend(variables);
+}
+
+fn with_value(name: &str) -> (String, String) {
+    let value = env::vars_os().find(|(it, _)| it == name);
+    let value = value.map_or_default(|(_, it)| it.to_string_lossy().into_owned());
+    (name.to_owned(), value)
+}
+
+fn is_allowed(finding: &Finding) -> bool {
+    let allowed = ALLOWED.lock().unwrap_or_else(PoisonError::into_inner);
+    (allowed.iter()).any(|(name, value)| *name == finding.name || value.contains(&finding.value))
+}
 
 /// A search through one stream of bytes. Clone an unused one for each further stream.
 #[derive(Clone)]
 pub(crate) struct SecretSearch {
-    spellings: AhoCorasick,
-    /// The end of the stream so far, in which a key may have begun.
-    tail: Vec<u8>,
+    keys: Known<()>,
+    variables: Known<Finding>,
+    scanner: Option<Scanner>,
 }
 
-/// Omits the keys.
+/// Omits the secrets.
 impl fmt::Debug for SecretSearch {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("SecretSearch").finish_non_exhaustive()
@@ -35,54 +84,80 @@ impl fmt::Debug for SecretSearch {
 }
 
 impl SecretSearch {
-    /// Searches for the `given` key, and for those of the environment, the login and the local cluster.
+    /// The API keys are the `given` one, and those of the environment, the login and the local cluster.
     pub(crate) fn new(given: Option<&str>) -> Self {
         let variables = [secrets::CLIENT_KEY, secrets::CLIENT_KEY_MNEMONIC];
-        let variables = variables.into_iter().flat_map(std::env::var);
+        let variables = variables.into_iter().flat_map(env::var);
         let accounts = [Account::read().ok().flatten(), connection_file::running()];
         let saved = accounts.into_iter().flatten().map(|account| account.key);
-        Self::of(variables.chain(saved).chain(given.map(str::to_owned)))
-    }
-
-    fn of(keys: impl Iterator<Item = String>) -> Self {
-        let keys = keys.map(|key| secrets::typed_key(&key));
-        let keys = keys.filter(|key| key.len() >= MIN_KEY_BYTES);
-        let mut patterns = Vec::from_iter(keys.flat_map(|key| spellings(&key)));
-        patterns.sort_unstable();
-        patterns.dedup();
-        // Only the leftmost kinds are searched with vector instructions.
-        let spellings = AhoCorasick::builder()
-            .match_kind(MatchKind::LeftmostFirst)
-            .build(patterns);
         Self {
-            spellings: spellings.expect("a few keys are far below the automaton's limits"),
-            tail: Vec::new(),
+            keys: Known::keys(variables.chain(saved).chain(given.map(str::to_owned))),
+            variables: ENVIRONMENT.clone(),
+            scanner: Some(Scanner::new(PATTERNS.column_values.file)),
         }
     }
 
-    /// Searches the next `bytes` of the stream. `subject` names it in the error.
+    /// Returns a search for a dataset, where a name whose value varies is a column.
+    pub(crate) fn of_rows(&self) -> Self {
+        Self {
+            scanner: Some(Scanner::new(PATTERNS.column_values.rows)),
+            ..self.clone()
+        }
+    }
+
+    /// Returns a search for known values alone. It is for published code, whose examples have passwords.
+    pub(crate) fn of_library(&self) -> Self {
+        Self {
+            scanner: None,
+            ..self.clone()
+        }
+    }
+
+    /// Searches the next `bytes` of the stream for known values. `subject` names it in the error. The other secrets are
+    /// reported by [`Self::check`] and [`Self::finish`], because later bytes may show that their name is a column.
     pub(crate) fn push(&mut self, bytes: &[u8], subject: impl fmt::Display) -> Result<(), Failure> {
-        let overlap = self.spellings.max_pattern_len();
-        self.tail
-            .extend_from_slice(&bytes[..overlap.min(bytes.len())]);
-        if self.spellings.is_match(&self.tail) || self.spellings.is_match(bytes) {
+        let (mut has_key, mut found) = (false, BTreeSet::new());
+        self.keys.push(bytes, |()| has_key = true);
+        if has_key {
             return Err(Failure::usage(output::one_line(&format!(
                 "{subject} contains one of your API keys, which volunteers could read, so no job was submitted. \
                  Remove the key from it, or leave it out"
             ))));
         }
-        if bytes.len() > overlap {
-            self.tail.extend_from_slice(&bytes[bytes.len() - overlap..]);
+        self.variables
+            .push(bytes, |it| _ = found.insert(it.clone()));
+        if let Some(scanner) = &mut self.scanner {
+            scanner.push(bytes);
         }
-        self.tail.drain(..self.tail.len().saturating_sub(overlap));
-        Ok(())
+        refuse(found.iter(), subject)
+    }
+
+    /// Fails if the stream so far has a secret with a telling name or shape.
+    pub(crate) fn check(&self, subject: impl fmt::Display) -> Result<(), Failure> {
+        refuse(self.scanner.iter().flat_map(Scanner::findings), subject)
+    }
+
+    /// Does the same at the end of the stream.
+    pub(crate) fn finish(&mut self, subject: impl fmt::Display) -> Result<(), Failure> {
+        self.scanner.iter_mut().for_each(Scanner::finish);
+        self.check(subject)
+    }
+
+    /// Searches a whole stream.
+    pub(crate) fn check_bytes(
+        &self,
+        bytes: &[u8],
+        subject: impl fmt::Display,
+    ) -> Result<(), Failure> {
+        let mut search = self.clone();
+        search.push(bytes, &subject)?;
+        search.finish(subject)
     }
 
     /// Searches a job's request.
     pub(crate) fn check_request(&self, request: &impl Serialize) -> Result<(), Failure> {
         let json = serde_json::to_vec(request).expect("a request has no unserialisable part");
-        let subject = "The job's code, an argument, a variable or a name";
-        self.clone().push(&json, subject)
+        self.check_bytes(&json, "The job's code, an argument, a variable or a name")
     }
 
     /// Searches a file while `consume` reads it. The inner error is that of reading.
@@ -99,8 +174,44 @@ impl SecretSearch {
                 found.is_ok()
             }))
         });
-        found.map(|()| consumed)
+        found?;
+        search.finish(subject).map(|()| consumed)
     }
+}
+
+/// Fails if a secret in the `source` of a bundle has reached that bundle, which leaves unused exports out.
+pub(crate) fn check_bundled(
+    source: &[u8],
+    subject: impl fmt::Display,
+    bundle: &str,
+) -> Result<(), Failure> {
+    let mut scanner = Scanner::new(PATTERNS.column_values.file);
+    scanner.push(source);
+    scanner.finish();
+    // The bundler may escape other characters.
+    let is_bundled = |it: &&Finding| {
+        let mut parts = it.value.split(|it: char| !it.is_ascii_alphanumeric());
+        parts.all(|part| bundle.contains(part))
+    };
+    refuse(scanner.findings().filter(is_bundled), subject)
+}
+
+/// Fails unless the user has allowed all `findings`.
+fn refuse<'f>(
+    findings: impl Iterator<Item = &'f Finding>,
+    subject: impl fmt::Display,
+) -> Result<(), Failure> {
+    let refused = Vec::from_iter(findings.filter(|it| !is_allowed(it)));
+    let Some(Finding { description, .. }) = refused.first() else {
+        return Ok(());
+    };
+    let mut names = Vec::from_iter(refused.iter().map(|it| it.name.as_str()));
+    names.dedup();
+    let names = names.join(",");
+    Err(Failure::usage(output::one_line(&format!(
+        "{subject} contains {description}, which looks like a secret. Volunteers could read it, so no job was \
+         submitted. Leave it out, or send it on purpose with --allow-secret {names} or {ALLOW}={names}"
+    ))))
 }
 
 /// A file whose bytes pass through a test as they are read.
@@ -113,77 +224,5 @@ impl<F: FnMut(&[u8]) -> bool> Read for Inspected<F> {
             true => Ok(read),
             false => Err(io::ErrorKind::InvalidData.into()),
         }
-    }
-}
-
-/// Returns a key as given, in a JSON string, in base64url and as words, each in UTF-8, UTF-16 and UTF-32; and within base64.
-fn spellings(key: &str) -> Vec<Vec<u8>> {
-    let json = serde_json::Value::from(key).to_string();
-    let mut texts = vec![key.to_owned(), json[1..json.len() - 1].to_owned()];
-    if let Some(bytes) = mnemonic::from_words(key)
-        .ok()
-        .or_else(|| mnemonic::key_bytes(key))
-    {
-        let encoded = mnemonic::to_base64url(&bytes);
-        texts.extend(mnemonic::to_words(&encoded));
-        texts.push(encoded);
-    }
-    // Keys are ASCII. Zeros only between its bytes match both byte orders.
-    let widened =
-        |text: &String, zeros: &[u8]| Vec::from_iter(text.as_bytes().chunks(1)).join(zeros);
-    let widths = |text| [0, 1, 3].map(|zeros| widened(text, &[0; 3][..zeros]));
-    let embedded = [0, 1, 2].map(|offset| within_base64(key, offset));
-    texts.iter().flat_map(widths).chain(embedded).collect()
-}
-
-/// Returns the digits of base64 that depend on the key alone, if it starts `offset` bytes into a group of three.
-fn within_base64(key: &str, offset: usize) -> Vec<u8> {
-    let bytes = [&[0; 2][..offset], key.as_bytes()].concat();
-    BASE64.encode(&bytes).as_bytes()[(offset * 4).div_ceil(3)..bytes.len() * 4 / 3].to_vec()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    const KEY: &str = "AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8";
-
-    fn finds(key: &str, content: &[u8], chunk_bytes: usize) -> bool {
-        let mut search = SecretSearch::of([key.to_owned()].into_iter());
-        content
-            .chunks(chunk_bytes)
-            .any(|chunk| search.push(chunk, "").is_err())
-    }
-
-    #[test]
-    fn key_is_found_across_chunks_of_any_size() {
-        let padding = "x".repeat(1500);
-        let (whole, part) = (
-            format!("{padding}{KEY}"),
-            format!("{}{padding}{}", &KEY[..20], &KEY[20..]),
-        );
-        for size in [1, 7, 505, 755, 1501, 1542, 4096] {
-            assert!(finds(KEY, whole.as_bytes(), size), "{size}");
-            assert!(!finds(KEY, part.as_bytes(), size), "{size}");
-        }
-    }
-
-    #[test]
-    fn key_is_found_in_its_other_spellings() {
-        let words = mnemonic::to_words(KEY).unwrap();
-        assert!(finds(KEY, words.as_bytes(), 64) && finds(&words, KEY.as_bytes(), 64));
-        for order in [u16::to_le_bytes, u16::to_be_bytes] {
-            assert!(finds(
-                KEY,
-                &Vec::from_iter(KEY.encode_utf16().flat_map(order)),
-                64
-            ));
-        }
-        assert!(finds(
-            r#"a "quoted" key of text"#,
-            br#"a \"quoted\" key of text"#,
-            64
-        ));
-        assert!(!finds("short", b"a short text", 64));
     }
 }

@@ -14,6 +14,9 @@ use crate::terminal::failure::Failure;
 use crate::terminal::output;
 use crate::terminal::progress::Progress;
 
+/// The subject of an error about a secret in a dataset.
+const INPUT: &str = "The input";
+
 /// Sequential uploads that wait out server outages.
 pub(crate) struct Uploader<'s> {
     client: &'s Client,
@@ -131,7 +134,7 @@ pub(crate) struct Pieces<'s> {
 impl<'s> Pieces<'s> {
     pub(crate) fn new(uploader: Uploader<'s>) -> Self {
         Self {
-            secrets: SecretSearch::new(Some(uploader.client.key())),
+            secrets: SecretSearch::new(Some(uploader.client.key())).of_rows(),
             uploader,
             waiting: Vec::new(),
             sent: Vec::new(),
@@ -144,6 +147,8 @@ impl<'s> Pieces<'s> {
             let (now, later) = bytes.split_at(capacity.min(bytes.len()));
             self.waiting.extend_from_slice(now);
             if self.waiting.len() == PIECE_BYTES {
+                self.secrets.push(&self.waiting, INPUT)?;
+                self.secrets.check(INPUT)?;
                 self.send()?;
             }
             bytes = later;
@@ -156,9 +161,8 @@ impl<'s> Pieces<'s> {
             uploader,
             waiting,
             sent,
-            secrets,
+            ..
         } = self;
-        secrets.push(waiting, "The input")?;
         let client = uploader.client;
         sent.push(uploader.retry(|| client.store_bytes(waiting))?);
         self.waiting.clear();
@@ -167,6 +171,8 @@ impl<'s> Pieces<'s> {
 
     /// Sends the rest. Returns the pieces in their order.
     pub(crate) fn finish(mut self) -> Result<Vec<Digest32>, Failure> {
+        self.secrets.push(&self.waiting, INPUT)?;
+        self.secrets.finish(INPUT)?;
         if !self.waiting.is_empty() || self.sent.is_empty() {
             self.send()?;
         }

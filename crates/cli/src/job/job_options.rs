@@ -8,6 +8,7 @@ use shared::features::Feature;
 use shared::group::GroupName;
 use shared::job::{Access, Priority};
 
+use crate::connection::secret_search::SecretArgs;
 use crate::flags;
 use crate::terminal::failure::Failure;
 
@@ -55,6 +56,8 @@ pub(crate) struct JobOptions {
     /// Tell volunteers what the job is for, in up to 200 characters
     #[arg(long, value_name = "TEXT")]
     purpose: Option<JobPurpose>,
+    #[command(flatten)]
+    secrets: SecretArgs,
 }
 
 impl JobOptions {
@@ -67,6 +70,7 @@ impl JobOptions {
     }
 
     pub(crate) fn apply(&self, request: &mut RunRequest) -> Result<(), Failure> {
+        self.secrets.apply();
         request.seed = seed(self.seed.as_deref())?.map(|seed| seed.to_string());
         request.random = word("random", self.random.as_deref(), &["seeded", "system"])?;
         request.priority = priority(self.priority.as_deref())?;

@@ -236,6 +236,7 @@ impl Program {
         if !is_python && self.script_directory.is_none() {
             self.shared_generator = shared_generator::in_module(&code);
         }
+        self.secrets.check_bytes(code.as_bytes(), path)?;
         let code = self.bundled(path, code)?;
         if !is_python && (self.project.is_some() || super::project::loads_files(&code)) {
             self.lookup_directory = Path::new(path).parent().map(Path::to_owned);
@@ -256,23 +257,31 @@ impl Program {
     }
 
     fn named_file(&mut self, path: &Path) -> Result<String, Failure> {
-        self.named_file_of(path, &path.display())
+        self.named_file_of(path, &path.display(), &self.secrets.clone())
+    }
+
+    /// For a published file, or one that is made of files which have been searched.
+    fn named_library_file(&mut self, path: &Path) -> Result<String, Failure> {
+        self.named_file_of(path, &path.display(), &self.secrets.of_library())
     }
 
     /// `subject` names the content for the user, who does not know the paths of temporary files.
-    fn named_file_of(&mut self, path: &Path, subject: &dyn Display) -> Result<String, Failure> {
+    fn named_file_of(
+        &mut self,
+        path: &Path,
+        subject: &dyn Display,
+        secrets: &SecretSearch,
+    ) -> Result<String, Failure> {
         if path
             .metadata()
             .is_ok_and(|it| !it.is_file() && !it.is_dir())
         {
             let copy = copy_of_pipe(path).map_err(|error| unreadable(path, &error))?;
-            let hash = self.named_file_of(copy.path(), subject);
+            let hash = self.named_file_of(copy.path(), subject, secrets);
             self.temporary.push(copy);
             return hash;
         }
-        let named = self
-            .secrets
-            .read_file(path, subject, |file| FileDigest::of(file))?;
+        let named = secrets.read_file(path, subject, |file| FileDigest::of(file))?;
         let named = named.map_err(|error| unreadable(path, &error))?;
         let hash = named.hash.to_string();
         self.files.insert(hash.clone(), (path.to_owned(), named));

@@ -222,6 +222,7 @@ class BaseExecutor(Executor, ABC):
             progress=MapProgress(keeps_first_job=name_of(function) not in self._mapped),
         )
         self._mapped.add(name_of(function))
+        self._connection.secrets.note_columns(iterables)
         plan = MapPlan(
             function,
             self._tasks(batch_options),

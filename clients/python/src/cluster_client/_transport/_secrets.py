@@ -1,4 +1,4 @@
-"""Searches the bytes that go to devices for secrets. Data with one is not sent, unless `env` names it.
+"""Searches the bytes that go to devices for secrets. Data with one is not sent, unless the user allows it.
 
 The search works on serialized data, so it covers pickles, JSON, source code and files alike. The client's API key is
 never sent. With the user's consent, the same number of asterisks replaces it, which keeps all of these formats valid.
@@ -16,26 +16,26 @@ import os
 import re
 import sys
 import zipfile
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
+from itertools import islice
 from typing import NamedTuple
 from urllib.parse import quote
 
 from .._common._protocol import ARGUMENTS
 from .._errors import SecretUpload, has_consent
 from .._support import FIRST_ENVIRONMENT
+from ._named_secrets import named_secrets
+from ._secret_scanner import PATTERNS, Finding, Scanner, any_of, snake_case
 
 #: The server's minimum length for an API key. A shorter key is not masked, because it could match unrelated data.
 _MIN_KEY_LENGTH = 16
-#: The value of an environment variable or option is not treated as a secret if it is shorter than this, because short
-#: values are mostly flags and numbers.
-_MIN_SECRET_LENGTH = 6
-_SECRET_NAME = re.compile(r"(token|secrets?|passw(or)?d|passphrase|credentials?|apikey|mnemonic)(?![a-z])|_pwd$")
-#: Words in the name of a variable or option that may indicate a secret, but can be harmless, as in `--sort-key date`.
-#: With such a name, the value counts as a secret only if it is not a short plain word or number.
-_AMBIGUOUS_NAME = re.compile(r"(?<![a-z])(key|pass|auth|pat)(?![a-z])")
-_NAME_OF_REFERENCE = re.compile(r"[_.-](file|path|dir|url|id|name|type|user|username)$")
-_PLAIN_WORD = re.compile(r"[A-Za-z_]{1,15}|\d{1,15}")
-_URL_PASSWORD = re.compile(r"://[^/:@\s]*:([^/@\s]+)@")
+_VARIABLES = {kind: any_of(it) for kind, it in PATTERNS["variables"].items()}
+#: The environment variable with the names of the secrets that the user sends on purpose, separated by commas.
+_ALLOWED = "CLUSTER_ALLOW_SECRETS"
+#: A line in the WHEEL file of a package that was not installed from an index, and so may be the user's own.
+UNPUBLISHED_WHEEL = b"Cluster-Origin: unpublished\n"
+#: The number of rows, and of fields in each, that show the columns of a map.
+_SAMPLED = 50
 _OPTION = re.compile(r"(-{0,2}[A-Za-z][\w.-]*)=(.*)|(--?[A-Za-z][\w.-]*)", re.DOTALL)
 #: The key with which this package's JSON marks binary data, whose value is base64 and must be searched as such.
 _BYTES_FIELD = b'"$bytes":'
@@ -55,6 +55,8 @@ class Scan(NamedTuple):
     content: bytes
     #: The other secrets, such as passwords, that occur in the scanned bytes.
     secrets: frozenset[str]
+    #: The secrets that have a telling name or shape.
+    findings: Iterable[Finding] = ()
 
 
 #: The variables and options with secrets that this process has had.
@@ -75,6 +77,8 @@ class Secrets:
         #: much overlap between them.
         self.longest = max(map(len, self._masks), default=1)
         self._sources: dict[str, set[Source]] = {}
+        #: The columns in the calls so far. The last job of a map may have too few rows to show them.
+        self._columns: set[str] = set()
         self.refresh()
 
     def refresh(self) -> bool:
@@ -115,6 +119,25 @@ class Secrets:
 
         return Scan(content, frozenset(it for it in self._sources if any(map(occurs, _patterns(it)))))
 
+    def note_columns(self, iterables: Iterable[Iterable[object]]) -> None:
+        """Learns the columns of a map's lists of rows, because its first job may have a single row."""
+        scanner = Scanner(columns=self._columns)
+        for row in (it for rows in iterables if isinstance(rows, list | tuple) for it in islice(rows, _SAMPLED)):
+            fields = zip(getattr(row, "_fields", ()), row) if isinstance(row, tuple) else ()
+            for name, value in islice(row.items() if isinstance(row, dict) else fields, _SAMPLED):
+                if isinstance(name, str) and isinstance(value, str):
+                    scanner.add(name, value)
+
+    def scan_file(self, content: bytes) -> Scan:
+        """Does the same as `scan`, and also finds secrets by their names."""
+        scan = self.scan(content)
+        return scan._replace(findings=named_secrets(scan.content, has_base64=_BYTES_FIELD in content))
+
+    def scan_job(self, content: bytes) -> Scan:
+        """Does the same as `scan_file` for the JSON of a job."""
+        scan = self.scan(content, has_base64=True)
+        return scan._replace(findings=named_secrets(scan.content, has_base64=True, columns=self._columns))
+
     def scan_wheel(self, content: bytes) -> Scan:
         """Masks the API key and finds other secrets in the files inside a wheel."""
         try:
@@ -122,14 +145,17 @@ class Secrets:
                 members = [(it, wheel.read(it)) for it in wheel.infolist()]
         except zipfile.BadZipFile:
             return self.scan(content)
-        scans = [self.scan(original) for _, original in members]
+        # The examples and tests of published packages have passwords, which are no secrets.
+        is_own = any(it.filename.endswith("/WHEEL") and UNPUBLISHED_WHEEL in text for it, text in members)
+        scans = [self.scan_file(original) if is_own else self.scan(original) for _, original in members]
         if any(scan.content is not original for scan, (_, original) in zip(scans, members)):
             file = io.BytesIO()
             with zipfile.ZipFile(file, "w") as wheel:
                 for scan, (member, _) in zip(scans, members):
                     wheel.writestr(member, scan.content)
             content = file.getvalue()
-        return Scan(content, frozenset(value for scan in scans for value in scan.secrets))
+        secrets = frozenset(value for scan in scans for value in scan.secrets)
+        return Scan(content, secrets, [it for scan in scans for it in scan.findings])
 
     def report(self, subject: str, secrets: frozenset[str], env: Mapping[str, str | None] | None) -> None:
         """Raises `SecretUpload` if data for devices contains one of these secrets. `subject` names the data.
@@ -137,25 +163,47 @@ class Secrets:
         The user may send a secret on purpose with the option `env=`. `env` is None for a client without that option.
         """
         for value in sorted(secrets):
-            sources = self._sources[value]
-            names = {ARGUMENTS if source.is_option else source.name for source in sources}
-            if env and (names & env.keys() or any(value in str(given or "") for given in env.values())):
+            if self._is_allowed(value, env):
                 continue
-            name, is_option = min(sources)
+            name, is_option = min(self._sources[value])
             text = (
                 f"{subject} contains the value of the {'option' if is_option else 'environment variable'} {name}, "
                 "which looks like a secret, so it was not sent. "
                 "Send only the values that the calls need"
             )
-            if env is not None:
-                text += f', or allow it with env=["{ARGUMENTS if is_option else name}"]'
-            raise SecretUpload(text)
+            if env is None:
+                raise SecretUpload(f"{text}, or allow it with the environment variable {_ALLOWED}={name}")
+            raise SecretUpload(f'{text}, or allow it with env=["{ARGUMENTS if is_option else name}"]')
+
+    def report_findings(self, subject: str, findings: Iterable[Finding], env: Mapping[str, str | None] | None) -> None:
+        """Does the same as `report` for secrets that have a telling name or shape."""
+        if refused := [it for it in findings if not self._is_allowed(it.value, env, it.name)]:
+            names = ",".join([*_allowed_names(), *dict.fromkeys(it.name for it in refused)])
+            raise SecretUpload(
+                f"{subject} contains {refused[0].description}, which looks like a secret, so it was not sent. "
+                "Send only the values that the calls need, "
+                f"or allow it with the environment variable {_ALLOWED}={names}"
+            )
+
+    def _is_allowed(self, value: str, env: Mapping[str, str | None] | None, name: str | None = None) -> bool:
+        """Whether the user sends a secret on purpose: by its name, or as part of a variable or option."""
+        allowed = dict.fromkeys(_allowed_names()) | dict(env or {})
+        # A value that the scanner has found in a pickle may run on into the opcodes after it.
+        sources = [it for known, found in self._sources.items() if value in known or known in value for it in found]
+        names = {name, *(it.name for it in sources), *(ARGUMENTS for it in sources if it.is_option)}
+        texts = [given or os.environ.get(variable, "") for variable, given in allowed.items()]
+        texts += map(str, sys.argv if ARGUMENTS in allowed else ())
+        return not names.isdisjoint(allowed) or any(value in str(text) for text in texts)
 
     def report_key(self, subject: str) -> None:
         """Raises `SecretUpload` for data with the API key, unless the user accepts that devices get asterisks."""
         text = f"{subject} contains your API key, which is never sent. Send only the values that the calls need"
         if self._can_run_locally or not has_consent(text):
             raise SecretUpload(text)
+
+
+def _allowed_names() -> list[str]:
+    return os.environ.get(_ALLOWED, "").replace(",", " ").split()
 
 
 def _variables() -> Iterator[tuple[Source, str]]:
@@ -178,12 +226,13 @@ def _secrets_in(name: str, text: str) -> frozenset[str]:
 
     These are the whole value if the name suggests a secret, and the password of any URL in the value.
     """
-    words, text = re.sub(r"(?<=[a-z])(?=[A-Z])", "_", name).lower(), text.strip()
-    found = set(_URL_PASSWORD.findall(text))
-    is_secret = _SECRET_NAME.search(words) or (_AMBIGUOUS_NAME.search(words) and not _PLAIN_WORD.fullmatch(text))
-    if is_secret and not _NAME_OF_REFERENCE.search(words) and not os.path.exists(text):  # noqa: PTH110
+    words, text = snake_case(name), text.strip()
+    found = set(_VARIABLES["urlPassword"].findall(text))
+    is_ambiguous = _VARIABLES["ambiguous"].search(words) and not _VARIABLES["plain"].search(text)
+    is_secret = _VARIABLES["secret"].search(words) or is_ambiguous
+    if is_secret and not _VARIABLES["reference"].search(words) and not os.path.exists(text):  # noqa: PTH110
         found.add(text)
-    return frozenset(it for it in found if len(it) >= _MIN_SECRET_LENGTH)
+    return frozenset(it for it in found if len(it) >= PATTERNS["minLength"])
 
 
 def _spellings(text: str) -> list[bytes]:
@@ -204,7 +253,7 @@ def _patterns(secret: str) -> frozenset[bytes]:
 
     A secret that is a plain word or number could occur by chance, so it must be a whole string in a pickle or JSON.
     """
-    if _PLAIN_WORD.fullmatch(secret):
+    if _VARIABLES["plain"].search(secret):
         return frozenset((b"\x8c%c%s" % (len(secret), secret.encode()), f'"{secret}"'.encode()))
     escaped = json.dumps(secret, ensure_ascii=False)[1:-1]
     encoded = secret.encode(errors="surrogatepass")

@@ -22,6 +22,7 @@ from .._support._task import Blob
 from .._support._values import check_items, to_json
 from ._api import SIZE_REMEDIES, ApiClient
 from ._resumable import put
+from ._secret_scanner import Finding, Scanner
 from ._secrets import Scan, Secrets
 
 _T = TypeVar("_T")
@@ -68,6 +69,7 @@ class _Scanned(NamedTuple):
 
     hash: str
     secrets: frozenset[str]
+    findings: Iterable[Finding]
 
 
 class Uploads:
@@ -156,7 +158,7 @@ class Uploads:
         """
         self._refresh_secrets()
         safe = {blob.hash: self._without_key(blob, env) for blob in blobs}
-        job = self._screened(job.encode(), "A call", env, has_base64=True).decode()
+        job = self._screened(job.encode(), self._secrets.scan_job, "A call", env).decode()
         originals = {blob.hash: original for original, blob in safe.items() if blob.hash != original}
         for masked, original in originals.items():
             job = job.replace(original, masked)
@@ -228,11 +230,12 @@ class Uploads:
             self._scanned = {}
 
     def _screened(
-        self, content: bytes, subject: str, env: Mapping[str, str | None] | None, *, has_base64: bool = False
+        self, content: bytes, search: Callable[[bytes], Scan], subject: str, env: Mapping[str, str | None] | None
     ) -> bytes:
         """Returns `content` with the API key masked. Raises `SecretUpload` for a secret in it."""
-        scan = self._secrets.scan(content, has_base64=has_base64)
+        scan = search(content)
         self._secrets.report(subject, scan.secrets, env)
+        self._secrets.report_findings(subject, scan.findings, env)
         if scan.content is not content:
             self._secrets.report_key(subject)
         return scan.content
@@ -242,14 +245,20 @@ class Uploads:
 
         It also finds a key or secret that spans the boundary between two parts.
         """
-        screen = partial(self._screened, subject="A dataset", env=None)
+        screen = partial(self._screened, search=self._secrets.scan, subject="A dataset", env=None)
+        scanner = Scanner(is_rows=True)
         current, overlap = screen(next(parts, b"")), self._secrets.longest
         for following in map(screen, parts):
             tail, head = current[-overlap:], following[:overlap]
             if (seam := screen(tail + head)) != tail + head:
                 current, following = current[:-overlap] + seam[: len(tail)], seam[len(tail) :] + following[overlap:]
+            scanner.push(current)
+            self._secrets.report_findings("A dataset", scanner.findings(), None)
             yield current
             current = following
+        scanner.push(current)
+        scanner.finish()
+        self._secrets.report_findings("A dataset", scanner.findings(), None)
         yield current
 
     def _without_key(self, blob: Blob, env: Mapping[str, str | None] | None) -> Blob:
@@ -258,12 +267,13 @@ class Uploads:
             content = self._read(blob)
             scan = self._scan(blob, content)
             digest = blob.hash if scan.content is content else _digest([scan.content])
-            scanned = self._scanned[blob.hash] = _Scanned(digest, scan.secrets)
-        if scanned.hash == blob.hash and not scanned.secrets:
+            scanned = self._scanned[blob.hash] = _Scanned(digest, scan.secrets, scan.findings)
+        if scanned.hash == blob.hash and not scanned.secrets and not scanned.findings:
             return blob
         path = blob.content if isinstance(blob.content, Path) else blob.path
         subject = f"The file {path}" if path else "A call"
         self._secrets.report(subject, scanned.secrets, env)
+        self._secrets.report_findings(subject, scanned.findings, env)
         if scanned.hash == blob.hash:
             return blob
         self._secrets.report_key(subject)
@@ -271,7 +281,7 @@ class Uploads:
 
     def _scan(self, blob: Blob, content: bytes) -> Scan:
         is_wheel = isinstance(blob.content, Path) and blob.content.suffix == ".whl"
-        return self._secrets.scan_wheel(content) if is_wheel else self._secrets.scan(content)
+        return self._secrets.scan_wheel(content) if is_wheel else self._secrets.scan_file(content)
 
     def _send(self, blobs: Iterable[Blob]) -> None:
         """Uploads the blobs that were not sent before, several at a time. Raises `UploadFailed`."""

@@ -1,4 +1,4 @@
-//! Searches compressed tables for API keys, which the bytes of their upload do not show.
+//! Searches compressed tables for secrets, which the bytes of their upload do not show.
 
 use std::fs::File;
 use std::io::{self, Cursor, Read, Seek};
@@ -37,7 +37,10 @@ pub(super) fn open_searched(
             }
         });
     });
-    found.map(|()| opened.map_err(Into::into))
+    found?;
+    secrets
+        .finish(path.display())
+        .map(|()| opened.map_err(Into::into))
 }
 
 fn open(path: &Path, if_compressed: impl FnOnce(&File)) -> io::Result<Box<dyn Read>> {

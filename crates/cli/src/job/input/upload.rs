@@ -215,7 +215,7 @@ impl Input {
             return Ok(Err(FileError::too_large(&problem)));
         }
         let progress = Progress::of("files");
-        let secrets = SecretSearch::new(Some(client.key()));
+        let secrets = SecretSearch::new(Some(client.key())).of_rows();
         let content = match compressed::open_searched(path, &options, limits, secrets)? {
             Ok(content) => content,
             Err(error) => return Ok(Err(error)),

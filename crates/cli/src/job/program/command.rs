@@ -6,6 +6,7 @@ use http_api::{CommandFields, RunRequest, Stdin};
 use shared::language::Language;
 
 use super::ProgramArgs;
+use crate::connection::secret_search;
 use crate::terminal::failure::Failure;
 
 /// The placeholders that need no column.
@@ -55,6 +56,7 @@ impl ProgramArgs {
             ));
         }
         let command = std::mem::take(&mut self.command);
+        secret_search::allow(command.env.clone());
         Ok(CommandFlags {
             argv0: command.argv0,
             env: command.env.into_iter().collect(),
@@ -126,6 +128,7 @@ impl CommandArgs {
                 "{placeholder} is not filled in for --env and --collect; pass it in the arguments after --"
             )));
         }
+        secret_search::allow(self.env.clone());
         request.command = command;
         Ok(())
     }

@@ -1,6 +1,7 @@
 //! A program's files: `--file`, a project's bundle, and aliases for names that a job file cannot have.
 
 use std::collections::BTreeMap;
+use std::fs;
 use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
 
@@ -11,6 +12,7 @@ use tempfile::NamedTempFile;
 
 use super::packs::is_listable;
 use super::{Program, ProgramArgs};
+use crate::connection::secret_search::{self, SecretSearch};
 use crate::connection::upload::unreadable;
 use crate::job::input::{expand, files_in, name_in};
 use crate::job::project::{GENERATED, Project};
@@ -43,11 +45,18 @@ impl Program {
             return Ok(code);
         };
         for (name, text) in files {
-            let hash = self.named_text(&text)?;
+            if name == project.bundle_name {
+                for path in &project.own_sources {
+                    // The stand-ins for Node's modules are gone by now.
+                    let source = fs::read(path).unwrap_or_default();
+                    secret_search::check_bundled(&source, path.display(), &text)?;
+                }
+            }
+            let hash = self.named_text_with(&text, &self.secrets.of_library())?;
             self.request.files.insert(name, hash);
         }
         for (name, path) in &project.imported {
-            let hash = self.named_file(path)?;
+            let hash = self.named_library_file(path)?;
             self.request.files.insert(name.clone(), hash);
         }
         let code = match project.unbundled {
@@ -60,6 +69,10 @@ impl Program {
 
     /// Stores a text in a temporary file, and returns its hash.
     pub(crate) fn named_text(&mut self, text: &str) -> Result<String, Failure> {
+        self.named_text_with(text, &self.secrets.clone())
+    }
+
+    fn named_text_with(&mut self, text: &str, secrets: &SecretSearch) -> Result<String, Failure> {
         let unkept = |error| {
             Failure::message(format!(
                 "Cannot write the program to a temporary file: {error}"
@@ -67,7 +80,7 @@ impl Program {
         };
         let mut file = NamedTempFile::new().map_err(unkept)?;
         file.write_all(text.as_bytes()).map_err(unkept)?;
-        let hash = self.named_file_of(file.path(), &"The program")?;
+        let hash = self.named_file_of(file.path(), &"The program", secrets)?;
         self.temporary.push(file);
         Ok(hash)
     }
@@ -104,7 +117,10 @@ impl Program {
             if self.files.insert(hash.clone(), file.clone()).is_none() {
                 let path = &file.0;
                 let skim = |file: &mut dyn Read| io::copy(file, &mut io::sink());
-                let searched = self.secrets.read_file(path, &path.display(), skim)?;
+                let searched = self
+                    .secrets
+                    .of_library()
+                    .read_file(path, &path.display(), skim)?;
                 searched.map_err(|error| unreadable(path, &error))?;
             }
             aliased.entry(address.clone()).or_insert(hash);

@@ -63,7 +63,7 @@ impl Program {
         });
         for members in plan(files.collect(), request.files.len()) {
             let file = write_pack(&members)?;
-            let hash = self.named_file(file.path())?;
+            let hash = self.named_library_file(file.path())?;
             self.temporary.push(file);
             for (name, ..) in &members {
                 self.packs.members.extend(request.files.remove(name));

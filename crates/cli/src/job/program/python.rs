@@ -68,7 +68,7 @@ impl Program {
         let resolved = pip::resolve(declared, &available.map(pip::name_in).collect())?;
         versions::OnDevices::new(&offered, &resolved.wheels, &args.package).check(&used)?;
         for wheel in &resolved.wheels {
-            let hash = self.named_file(wheel)?;
+            let hash = self.named_library_file(wheel)?;
             self.request.packages.push(hash);
         }
         self.downloads = resolved.directory;

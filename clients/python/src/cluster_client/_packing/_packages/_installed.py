@@ -20,6 +20,7 @@ from pathlib import Path, PurePosixPath
 
 from ..._errors import CannotTravel
 from ..._origins import PACKAGE_DIRECTORY_NAMES
+from ..._transport._secrets import UNPUBLISHED_WHEEL
 from .._pickling._loaded import content_of
 from ._wheels import normalized, write_wheel
 
@@ -267,7 +268,7 @@ class Installed:
                 raise CannotTravel(f"Cannot read {path}, a file of the package {self.name}: {error.strerror}") from None
         plain = f"Metadata-Version: 2.1\nName: {self.name}\nVersion: {self.version}\n"
         yield f"{self._stem}.dist-info/METADATA", (self._text("METADATA") or self._text("PKG-INFO") or plain).encode()
-        yield f"{self._stem}.dist-info/WHEEL", _WHEEL
+        yield f"{self._stem}.dist-info/WHEEL", _WHEEL + (UNPUBLISHED_WHEEL if self._other_origin else b"")
 
 
 def locations_of(module: str) -> list[Path]:

@@ -19,6 +19,7 @@ from ..._codec import _registry, _stand_ins
 from ..._common import _remote, _subclasses
 from ..._common._advice import ADVICE
 from ..._errors import CannotTravel
+from ..._transport._secret_scanner import secret_values
 from . import _exports, _modules, _shared
 from ._modules import Needs
 
@@ -114,6 +115,10 @@ class Reducer:
             return reduced
         if callable(value):
             return _callable(value, needs)
+        if isinstance(value, tuple) and (fields := _secret_fields(kind)) and not getattr(value, "__dict__", None):
+            # The pickle of a named tuple lacks the names, by which the search for secrets judges. Devices ignore them.
+            named = {name: getattr(value, name) for name in fields}
+            return *value.__reduce_ex__(5)[:2], named, None, None, _remote.first
         return NotImplemented
 
     def imported(self, value: object, module: str, name: str) -> tuple[Any, ...] | None:
@@ -129,6 +134,13 @@ class Reducer:
             self._needs.restored.add(id(value))
             return *reference, (module.partition(".")[0], state), None, None, _remote.restore
         return reference
+
+
+@functools.lru_cache(maxsize=256)
+def _secret_fields(kind: type) -> list[str]:
+    """Returns the fields of a named tuple whose names suggest a secret."""
+    fields = getattr(kind, "_fields", ()) if hasattr(kind, "_make") and not _has_own_pickling(kind) else ()
+    return [name for name in fields if secret_values(name)]
 
 
 def _weak_members(container: Any) -> list[Any]:

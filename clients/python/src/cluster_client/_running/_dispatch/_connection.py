@@ -36,6 +36,7 @@ class Connection:
         self.guard = Guard(self.api, may_unpickle=is_exact)
         self.finder = Finder(self.api, sends_installed=is_exact)
         self.finder.is_patient = not is_optional
-        self.uploads = Uploads(self.api, Secrets(self.account.key, can_run_locally=is_optional))
+        self.secrets = Secrets(self.account.key, can_run_locally=is_optional)
+        self.uploads = Uploads(self.api, self.secrets)
         self.script = script_of(self.api, self.account.key, session)
         self.script.is_optional = self.is_optional = is_optional

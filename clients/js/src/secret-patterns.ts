@@ -1,0 +1,186 @@
+// A copy of the Python client's `secret_patterns.json`. Some supported browsers cannot import JSON.
+export default {
+  "about": "The patterns of the search for secrets, for the command, the dashboard and both clients. docs/dev/SECRETS.md explains each section.",
+  "words": ["pass", "pwd", "secret", "token", "key", "credential", "auth", "_pat"],
+  "minLength": 6,
+  "columnValues": {
+    "file": 10,
+    "rows": 2
+  },
+  "references": [
+    "_(?:file|filename|path|dir|url|uri|endpoint|id|ids|name|type|user|username|sock|hash|digest|sha\\d*|prefix|pattern|regex|re|label|field|header|env|var|chars|format|str)$",
+    "(?:^|_)(?:hashed|public|pub|publishable|cache|sort|primary|foreign|partition|row|idempotency|object|storage|inchi|page|next|continuation)_(?:key|token|password)"
+  ],
+  "names": [
+    {
+      "about": "Names that have no other meaning.",
+      "value": "any",
+      "name": [
+        "(?:passw(?:or)?d|pass_?phrase|_pwd)_?\\d*$",
+        "(?:^|_)(?:db|database|smtp|e?mail|ftp|admin|root|user|proxy|mysql|pg|redis)_?pass$",
+        "(?:api|secret|access|account|signing|encryption)_?key$",
+        "(?:client|app|api|jwt|consumer|session|webhook)_?secret$",
+        "(?:api|auth|access|refresh|bearer|bot)_?token$",
+        "^_secret_value$"
+      ]
+    },
+    {
+      "about": "Names that also stand for the word of a game, or for a directory.",
+      "value": "mixed",
+      "name": [
+        "(?:^|_)secret$",
+        "^(?:pass|pwd)$",
+        "(?:^|_)password_(?:prod|production|dev|staging|test)$"
+      ]
+    },
+    {
+      "about": "Names that tokenisers, parsers and indexes use too.",
+      "value": "random",
+      "name": [
+        "(?:^|_)(?:token|password|secret|credentials?|auth|authorization|(?:api|secret|access)_?key)(?:_|\\d*$)",
+        "[a-z]_(?:key|pat|pass)$"
+      ]
+    }
+  ],
+  "values": {
+    "any": [
+      "^[^ ]+$",
+      "^[a-z]+(?: [a-z]+){3,}$",
+      "^[^ ]*[0-9][^ ]*(?: [^ ]+)+$",
+      "^(?:[^ ]+ ){1,2}[^ ]*[0-9][^ ]*$"
+    ],
+    "mixed": [
+      "^[^ ]*(?:[A-Za-z][^ ]*[0-9]|[0-9][^ ]*[A-Za-z])[^ ]*$"
+    ],
+    "random": [
+      "^(?:(?:Bearer|Basic|[Tt]oken) )?[\\w.:+/=~-]*(?:[A-Za-z][0-9]+[A-Za-z]+[0-9]+[A-Za-z]+[0-9]|[0-9][A-Za-z]+[0-9]+[A-Za-z]|[a-z][A-Z]{2,}[a-z]+[A-Z]+[a-z]{1,2}[A-Z]|[a-z]{3}[0-9]{3,}[a-z]{3}|[a-z][A-Z]{2,}[0-9]*[a-z]{1,2}[A-Z0-9]|[a-z]{2}[_-][A-Za-z0-9]{24}|[0-9a-f]{11}[a-f]|[a-f][0-9a-f]{11}|[0-9a-f]{5}[a-f][0-9a-f]{6}|[0-9a-f]{8}-[0-9a-f]{4}-)[\\w.:+/=~-]*$"
+    ]
+  },
+  "placeholders": [
+    "^[ ,\\\\]|^[;:.)\\]}+({%-][^0-9]*$|^[)\\]}][,;.:)]|^\\+.*\\+$|^<.*>$|^\\[.*\\]$",
+    "^(?:~|\\.\\.?)?/[a-z_.-]+(?:/|$)|^[a-z]:[\\\\/]",
+    "^\\$[a-z_{(]+[)}]?$|\\$[{(]|\\{\\w*\\}|\\{\\{|%\\(|%s|\\.\\.\\.|\\*\\*\\*|xxxx|[\\x00-\\x1f\\x7f]",
+    "^(?:your|my|the|some|insert|enter|put|replace)[ _-]|^your|[ _-]here$|example|placeholder|change_?-?(?:me|it)|redacted|dummy",
+    "^(?:[a-z]+[ _.-]|my|new|old|test)?(?:pass|passw(?:or)?[dt]|passphrase|secret|token|key)s?$",
+    "^[a-z_. ]*[_. ](?:pass|secret|token|key|pwd)[a-z_. ]*$|^(?:pass|secret|token|key)[a-z]*[_. ][a-z_. ]*$",
+    "^(?:string|number|boolean|object|unknown|undefined|optional|required|hidden|default|disabled|enabled|prompt)$",
+    "^[a-z]+://|^0x[0-9a-f]{40}$|\\.(?:txt|json|ya?ml|pem|key|env)$",
+    "^[^\\x00-\\x7f][^0-9]*$"
+  ],
+  "identifiers": [
+    "^[A-Za-z]*[a-z](?:Pass|Secret|Token|Key|Pwd|Str)[A-Za-z]*$|^(?:[Pp]assword|[Ss]ecret|[Tt]oken)[A-Z][a-z][A-Za-z]*$"
+  ],
+  "code": [
+    "^[\\w.:!&*$]*(?:\\(.*\\)|\\[.*\\]|<.*>)[?)]*$|^[\\w.]+[(\\[][\\w.]*$|[,;:{(\\[\\\\]$|^[&*!`$@][\\w.`]+$",
+    "^[A-Za-z_]\\w*(?:\\??\\.[A-Za-z_]\\w*)+\\)*$",
+    "^(?:[A-Za-z]{0,16}_)+[A-Za-z]{0,16}\\d?\\)*$|^[a-z]+(?:[A-Z][a-z]+)+\\d?\\)*$|^(?:password|secret|token|key|value)\\d\\)*$"
+  ],
+  "literals": {
+    "quoted": "(?:SecretStr\\()?[br]?(?:\"([^\"\\n]+)(?:\"|$)|'([^'\\n]+)(?:'|$))",
+    "line": "([^\\s\"'][^\\s]*) *(?: #[^\\n]*)?(?:\\n|$)",
+    "word": "([^\\s\"'&;,`\\x00-\\x1f\\x7f-\\xff]+)",
+    "element": "([^<\\n]+)</"
+  },
+  "forms": [
+    {
+      "about": "PASSWORD = \"…\", password: str = \"…\" and password: '…'",
+      "before": "",
+      "separator": "(?:: [\\w.\\[\\]| ]+=|:| *(?::=|=>|<-|=))\\s*",
+      "literal": "quoted",
+      "value": "any"
+    },
+    {
+      "about": "\"password\": \"…\" and settings[\"password\"] = \"…\"",
+      "before": "(?:^|[^? ]) *[\"'][\\w.]*$",
+      "separator": "[\"']\\]? *(?:=>|[:=])\\s*",
+      "literal": "quoted",
+      "value": "any"
+    },
+    {
+      "about": "getenv(\"PASSWORD\", \"…\"), which may also be a list of names",
+      "before": "[(\\[][\"']$",
+      "separator": "[\"'], *",
+      "literal": "quoted",
+      "value": "mixed"
+    },
+    {
+      "about": "--password …, also as a list of arguments",
+      "before": "--$",
+      "separator": "(?:[\"'], *[\"']| )",
+      "literal": "word",
+      "value": "mixed"
+    },
+    {
+      "about": "A line of an INI, properties or env file",
+      "before": "^(?:export )?[\\w.]*$",
+      "separator": " *= *",
+      "literal": "line",
+      "value": "any"
+    },
+    {
+      "about": "A line of YAML",
+      "before": "^ *(?:- )?[\\w.]*$",
+      "separator": ": +",
+      "literal": "line",
+      "value": "any"
+    },
+    {
+      "about": "An indented line, which is more often code",
+      "before": "^ +[\\w.]*$",
+      "separator": " *= *",
+      "literal": "line",
+      "value": "mixed"
+    },
+    {
+      "about": "A connection string, a query or an option",
+      "before": "",
+      "separator": "=",
+      "literal": "word",
+      "value": "mixed"
+    },
+    {
+      "about": "An element of XML",
+      "before": "<$",
+      "separator": ">",
+      "literal": "element",
+      "value": "any"
+    }
+  ],
+  "shapes": [
+    {
+      "name": "url_password",
+      "description": "a URL with a password",
+      "word": "://",
+      "pattern": "://[^\\s/:@\"'\\\\]*:([^\\s/@\"'\\\\]+)@[\\w\\[]"
+    },
+    {
+      "name": "private_key",
+      "description": "a private key",
+      "word": "PRIVATE KEY",
+      "pattern": "PRIVATE KEY(?: BLOCK)?-----[\\s\"'+,]*(?:[\\w-]+: [^\\n]*\\s+)*([A-Za-z0-9+/]{40})"
+    },
+    {
+      "name": "private_key",
+      "description": "a private key",
+      "word": "Private-Lines",
+      "pattern": "Private-Lines: \\d+\\s+([A-Za-z0-9+/]{20,})"
+    }
+  ],
+  "variables": {
+    "secret": [
+      "(?:token|secrets?|passw(?:or)?d|passphrase|credentials?|(?:api|access|private)key|mnemonic)(?:[^a-z]|$)|_pwd$"
+    ],
+    "ambiguous": [
+      "(?:^|[^a-z])(?:key|pass|auth|pat)(?:[^a-z]|$)"
+    ],
+    "reference": [
+      "[_.](?:file|path|dir|url|id|name|type|user|username|sock)$|allow_secrets?$"
+    ],
+    "plain": [
+      "^(?:[A-Za-z_]{1,15}|[0-9]{1,15})$"
+    ],
+    "urlPassword": [
+      "://[^/:@\\s]*:([^/@\\s]+)@"
+    ]
+  }
+};
