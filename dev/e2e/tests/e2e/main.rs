@@ -31,6 +31,7 @@ mod crash;
 mod dashboard;
 mod dashboard_answers;
 mod dashboard_forms;
+mod dashboard_keys;
 mod dashboard_sweeps;
 mod described;
 mod doctor;
