@@ -190,18 +190,19 @@ impl AdminActions {
         Ok(())
     }
 
-    /// Records that a draining session has ended. If this is not stored, the session is drained again when it returns.
-    pub(crate) fn drained(&self, session: WorkerSessionId) {
+    /// Records that a draining session has ended. That takes effect at once, and the future waits for the store. If the
+    /// store fails, the session is drained again when it returns after a restart.
+    pub(crate) fn drained(&self, session: WorkerSessionId) -> impl Future<Output = ()> + use<> {
         let until = self.end();
         self.known().note(session, SessionAction::End, until);
         let stored = self
             .store
             .set_session_action(session, SessionAction::End, until);
-        tokio::spawn(async move {
+        async move {
             if let Err(error) = stored.await {
                 tracing::debug!("cannot store the end of a session: {error}");
             }
-        });
+        }
     }
 
     /// Bans a worker and all others with the same device secret. Returns `None` for an unknown worker.

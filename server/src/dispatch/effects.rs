@@ -217,20 +217,28 @@ impl EffectRunner {
                 tracing::warn!(worker.id = %worker, strikes, "a worker was outvoted");
                 self.parts.struck.notify_one();
             }
-            Effect::Drained { session } => {
-                let reason = match self.sessions.is_leaving() {
-                    // The session continues on another node.
-                    true => ByeReason::ShuttingDown,
-                    false => {
-                        self.parts.admin_actions.drained(session);
-                        session_ended()
-                    }
-                };
-                if let Some(outbox) = self.sessions.outbox(session) {
-                    outbox.finish(reason);
-                }
-            }
+            Effect::Drained { session } => self.drained(session),
         }
+    }
+
+    /// Closes the connection of a draining session that has nothing left to do.
+    fn drained(&self, session: WorkerSessionId) {
+        let outbox = self.sessions.outbox(session).cloned();
+        let finish = |reason| {
+            if let Some(outbox) = outbox {
+                outbox.finish(reason);
+            }
+        };
+        if self.sessions.is_leaving() {
+            // The session continues on another node.
+            return finish(ByeReason::ShuttingDown);
+        }
+        // The worker hears of the end only when a restart can no longer undo it.
+        let stored = self.parts.admin_actions.drained(session);
+        tokio::spawn(async move {
+            stored.await;
+            finish(session_ended());
+        });
     }
 
     async fn welcome(&mut self, session: WorkerSessionId, unknown: Vec<Nonce>) {
