@@ -31,6 +31,8 @@ mod metrics;
 mod nodes;
 mod number;
 mod problem;
+#[cfg(not(target_family = "wasm"))]
+pub mod program_reads;
 mod reduced;
 mod refusals;
 mod results;

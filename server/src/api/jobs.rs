@@ -9,7 +9,6 @@ mod data_limits;
 mod doubts;
 mod events;
 mod grid_names;
-mod item_use;
 mod list;
 pub(crate) mod logs;
 mod long_integers;

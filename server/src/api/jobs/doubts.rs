@@ -5,10 +5,10 @@
 use std::collections::BTreeSet;
 
 use http_api::DatasetView;
+use http_api::program_reads::{ItemUse, is_in_word, item_use};
 use serde_json::Value;
 use shared::language::Language;
 
-use super::item_use::{ItemUse, is_in_word, item_use};
 use crate::http::problem::ApiError;
 
 /// `body` is the submission, and `code` the source of a program that is not compiled.

@@ -3,11 +3,11 @@
 //! A name that the program does not take may only repeat the runs, as `trial=1..10` does. It is a mistake if the program
 //! has that name from another source, or takes a name that has no source.
 
+use http_api::program_reads::{ItemUse, is_in_word, item_use};
 use http_api::{DataFormat, DatasetView};
 use serde_json::Value;
 use shared::language::Language;
 
-use super::item_use::{ItemUse, is_in_word, item_use};
 use crate::http::problem::ApiError;
 
 const SHARD_PROPERTIES: [&str; 5] = ["index", "offset", "seed", "shard", "units"];

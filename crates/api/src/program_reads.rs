@@ -8,15 +8,17 @@ use shared::language::Language;
 
 /// A program's use of its item, from the least to the most that it may read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum ItemUse {
+pub enum ItemUse {
     /// The program takes fields by their literal names, or nothing.
     Fields,
     /// The program also returns the item, or copies it into an object.
     PassedOn,
+    /// The program may read any field.
     Unknown,
 }
 
-pub(super) fn is_in_word(letter: char) -> bool {
+/// Whether `letter` can be part of a name in JavaScript or Python.
+pub fn is_in_word(letter: char) -> bool {
     letter.is_alphanumeric() || matches!(letter, '_' | '$')
 }
 
@@ -36,12 +38,8 @@ fn occurrences<'c>(code: &'c str, name: &'c str) -> impl Iterator<Item = (&'c st
     })
 }
 
-/// Also returns the names that the program visibly takes: fields, and in Python all parameters but the item's.
-pub(super) fn item_use(
-    code: &str,
-    language: Language,
-    columns: &[String],
-) -> (ItemUse, BTreeSet<String>) {
+/// Classifies the use of the item. Also returns the names that the program visibly takes: fields, and in Python all parameters but the item's.
+pub fn item_use(code: &str, language: Language, columns: &[String]) -> (ItemUse, BTreeSet<String>) {
     let mut taken = BTreeSet::new();
     let is_comment = |line: &&str| {
         let line = line.trim();
