@@ -1,4 +1,4 @@
-//! The fields that a program takes from its item.
+//! The names that a program takes from its item and from its arguments.
 //!
 //! The source is searched, not parsed, so a form that is not recognised may read any field.
 
@@ -6,12 +6,12 @@ use std::collections::BTreeSet;
 
 use shared::language::Language;
 
-/// A program's use of its item, from the least to the most that it may read.
+/// A program's use of its item or its arguments, from the least to the most that it may read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum ItemUse {
+pub enum Use {
     /// The program takes fields by their literal names, or nothing.
     Fields,
-    /// The program also returns the item, or copies it into an object.
+    /// The program also returns the whole, or copies it into an object.
     PassedOn,
     /// The program may read any field.
     Unknown,
@@ -28,31 +28,70 @@ fn split_word(text: &str) -> (&str, &str) {
     text.split_at(text.find(|it| !is_in_word(it)).unwrap_or(text.len()))
 }
 
-/// Returns the text before and after each place where `name` is a word, and no property.
-fn occurrences<'c>(code: &'c str, name: &'c str) -> impl Iterator<Item = (&'c str, &'c str)> {
+/// Returns the text before and after each place where `name` is a word.
+fn mentions<'c>(code: &'c str, name: &'c str) -> impl Iterator<Item = (&'c str, &'c str)> {
     let places = code.match_indices(name);
     let places = places.map(move |(at, _)| (&code[..at], &code[at + name.len()..]));
-    places.filter(|(before, after)| {
-        let is_property = before.ends_with('.') && !before.ends_with("...");
-        !is_property && !before.ends_with(is_in_word) && !after.starts_with(is_in_word)
-    })
+    places.filter(|(before, after)| !before.ends_with(is_in_word) && !after.starts_with(is_in_word))
+}
+
+/// The same, without the places where it is a property.
+fn occurrences<'c>(code: &'c str, name: &'c str) -> impl Iterator<Item = (&'c str, &'c str)> {
+    mentions(code, name).filter(|(before, _)| !before.ends_with('.') || before.ends_with("..."))
+}
+
+fn without_comment_lines(code: &str, language: Language) -> String {
+    let is_comment = |line: &str| match language {
+        Language::Python => line.starts_with('#') || line.starts_with("\"\"\""),
+        Language::Javascript | Language::Wasm => {
+            line.starts_with("//") || line.starts_with("/*") && line.ends_with("*/")
+        }
+    };
+    Vec::from_iter(code.lines().filter(|it| !is_comment(it.trim()))).join("\n")
+}
+
+/// Classifies the use of `args`, also as a property of the job. Also returns the arguments that the program visibly reads.
+pub fn arguments_use(code: &str, language: Language) -> (Use, BTreeSet<String>) {
+    let code = without_comment_lines(code, language);
+    let (mut widest, mut read) = (Use::Fields, BTreeSet::new());
+    for (before, after) in mentions(&code, "args") {
+        // A pattern takes the arguments apart in `(item, { args: { rate } }) =>`.
+        let pattern = after.strip_prefix(':').map(str::trim_start);
+        let pattern = pattern.and_then(|it| it.strip_prefix('{')?.split_once('}'));
+        let found = match pattern {
+            Some((names, _)) if !names.contains(['[', '{']) && !names.contains("...") => {
+                read.extend(names_in_list(names));
+                Use::Fields
+            }
+            _ if is_in_declaring_pattern(after) => Use::Fields,
+            _ => {
+                let before = before.trim_end_matches(|it| is_in_word(it) || it == '.');
+                use_between(before.trim_end(), after, &mut read)
+            }
+        };
+        widest = widest.max(found);
+    }
+    (widest, read)
+}
+
+/// Whether a name before `after` is only declared, as in `(item, { args }) =>` or `const { args } = job`.
+fn is_in_declaring_pattern(after: &str) -> bool {
+    let is_in_list = |it: char| is_in_word(it) || it == ',' || it.is_whitespace();
+    let rest = after.trim_start_matches(is_in_list).strip_prefix('}');
+    let rest = rest.map(|it| it.trim_start().trim_prefix(')').trim_start());
+    rest.is_some_and(|it| it.starts_with(['=', '{']))
 }
 
 /// Classifies the use of the item. Also returns the names that the program visibly takes: fields, and in Python all parameters but the item's.
-pub fn item_use(code: &str, language: Language, columns: &[String]) -> (ItemUse, BTreeSet<String>) {
+pub fn item_use(code: &str, language: Language, columns: &[String]) -> (Use, BTreeSet<String>) {
     let mut taken = BTreeSet::new();
-    let is_comment = |line: &&str| {
-        let line = line.trim();
-        ["//", "#", "\"\"\""].iter().any(|it| line.starts_with(it))
-            || line.starts_with("/*") && line.ends_with("*/")
-    };
-    let code = Vec::from_iter(code.lines().filter(|it| !is_comment(it))).join("\n");
+    let code = without_comment_lines(code, language);
     let entries = match language {
         Language::Python => python_parameters(&code),
         Language::Javascript | Language::Wasm => javascript_parameters(&code),
     };
     let Some(entries) = entries else {
-        return (ItemUse::Unknown, taken);
+        return (Use::Unknown, taken);
     };
     // Of several public functions, none gets the item: they belong to a script.
     let is_entry_point = entries.len() == 1;
@@ -65,7 +104,7 @@ pub fn item_use(code: &str, language: Language, columns: &[String]) -> (ItemUse,
         let list = list.split("=>").next().unwrap_or_default();
         let is_pattern = name.is_empty() && list.starts_with('{');
         if list.contains("**") || list.contains("...") || is_pattern && list.contains('[') {
-            return (ItemUse::Unknown, taken);
+            return (Use::Unknown, taken);
         }
         if is_pattern {
             taken.extend(names_in_list(&rest[1..]));
@@ -81,7 +120,7 @@ pub fn item_use(code: &str, language: Language, columns: &[String]) -> (ItemUse,
             names.insert(name);
         }
     }
-    let mut widest = ItemUse::Fields;
+    let mut widest = Use::Fields;
     for name in names {
         for (before, after) in occurrences(&code, name) {
             if !declared.contains(&(name.len() + after.len())) {
@@ -109,8 +148,8 @@ fn names_in_list(text: &str) -> impl Iterator<Item = String> {
     names.filter(|it| !it.is_empty()).map(str::to_owned)
 }
 
-/// Classifies one mention of the item, and adds the fields that it names to `taken`.
-fn use_between(before: &str, after: &str, taken: &mut BTreeSet<String>) -> ItemUse {
+/// Classifies one mention of the item or the arguments, and adds the fields that it names to `taken`.
+fn use_between(before: &str, after: &str, taken: &mut BTreeSet<String>) -> Use {
     let after = after.trim_prefix("?.");
     let key = (after.strip_prefix('[')).or_else(|| after.strip_prefix(".get("));
     let (property, rest) = split_word(after.trim_prefix('.'));
@@ -128,14 +167,14 @@ fn use_between(before: &str, after: &str, taken: &mut BTreeSet<String>) -> ItemU
     let ends_with = |starts: &[&str]| starts.iter().any(|it| before.ends_with(it));
     if let Some(field) = field {
         taken.insert(field.to_owned());
-        ItemUse::Fields
+        Use::Fields
     } else if is_whole && let Some(pattern) = plain_pattern(before) {
         taken.extend(names_in_list(pattern));
-        ItemUse::Fields
+        Use::Fields
     } else if is_whole && ends_with(&["return", "=>", "...", "**"]) {
-        ItemUse::PassedOn
+        Use::PassedOn
     } else {
-        ItemUse::Unknown
+        Use::Unknown
     }
 }
 

@@ -8,7 +8,6 @@ mod control;
 mod data_limits;
 mod doubts;
 mod events;
-mod grid_names;
 mod list;
 pub(crate) mod logs;
 mod long_integers;
@@ -25,6 +24,7 @@ mod state;
 mod stored_file;
 mod stream;
 mod submit;
+mod typed_names;
 
 pub(crate) use archive::{remove, retry};
 pub(crate) use calls::calls;

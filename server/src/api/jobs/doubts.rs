@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 
 use http_api::DatasetView;
-use http_api::program_reads::{ItemUse, is_in_word, item_use};
+use http_api::program_reads::{Use, is_in_word, item_use};
 use serde_json::Value;
 use shared::language::Language;
 
@@ -36,9 +36,9 @@ pub(super) fn check(
             let columns = Vec::from_iter(dataset.columns.iter().map(|it| it.name.clone()));
             let columns = [columns, fields_of_first_item(dataset)].concat();
             match item_use(code, language, &columns).0 {
-                ItemUse::Fields => false,
-                ItemUse::PassedOn => !columns.iter().any(|it| names(it)),
-                ItemUse::Unknown => true,
+                Use::Fields => false,
+                Use::PassedOn => !columns.iter().any(|it| names(it)),
+                Use::Unknown => true,
             }
         }
     };

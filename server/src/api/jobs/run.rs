@@ -17,7 +17,7 @@ use store::random;
 use super::results::flag;
 use super::submit::accept;
 use super::{
-    checking, data_limits, doubts, grid_names, long_integers, missing_inputs, reuse, stored_file,
+    checking, data_limits, doubts, long_integers, missing_inputs, reuse, stored_file, typed_names,
 };
 use crate::api::extract::ApiClient;
 use crate::api::idempotency::{Origin, Submission};
@@ -118,6 +118,11 @@ async fn find(
     {
         found.code = Some(read_program(files.get(hash)?, request.language).await?);
     }
+    let code = match &request.source {
+        Source::Code(code) => code,
+        Source::File(_) => found.code.as_deref().unwrap_or_default(),
+    };
+    typed_names::check_arguments(body, request.language, code)?;
     if let Some(dataset) = request.items {
         let view = app.storage.dataset(dataset, client.viewer()).await?;
         let view = view.ok_or_else(|| {
@@ -127,12 +132,8 @@ async fn find(
             ))
         })?;
         missing_inputs::check_items(app, dataset).await?;
-        let code = match &request.source {
-            Source::Code(code) => code,
-            Source::File(_) => found.code.as_deref().unwrap_or_default(),
-        };
         doubts::check(&view, body, request.language, code)?;
-        grid_names::check(&view, body, request.language, code)?;
+        typed_names::check_grid(&view, body, request.language, code)?;
         found.data = Some((view.items, view.bytes));
     }
     Ok((found, files))

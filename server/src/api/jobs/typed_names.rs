@@ -1,9 +1,9 @@
-//! Refuses a program that would use another value than the one that its grid gives.
+//! Refuses a program that would use another value than the one that its grid or its arguments give.
 //!
 //! A name that the program does not take may only repeat the runs, as `trial=1..10` does. It is a mistake if the program
 //! has that name from another source, or takes a name that has no source.
 
-use http_api::program_reads::{ItemUse, is_in_word, item_use};
+use http_api::program_reads::{Use, arguments_use, is_in_word, item_use};
 use http_api::{DataFormat, DatasetView};
 use serde_json::Value;
 use shared::language::Language;
@@ -13,8 +13,35 @@ use crate::http::problem::ApiError;
 const SHARD_PROPERTIES: [&str; 5] = ["index", "offset", "seed", "shard", "units"];
 const OTHER_PARAMETERS: [&str; 3] = ["args", "item", "job"];
 
-/// `body` is the submission, and `code` the source of a program that is not compiled.
-pub(super) fn check(
+/// `body` is the submission, and `code` the source of a program that is not compiled. Python's runtime checks the
+/// arguments itself, against the function's signature.
+pub(super) fn check_arguments(
+    body: &Value,
+    language: Language,
+    code: &str,
+) -> Result<(), ApiError> {
+    let mistake = match language {
+        Language::Javascript => find_misspelt_argument(&body["args"], code),
+        Language::Python | Language::Wasm => None,
+    };
+    mistake.map_or(Ok(()), |message| Err(ApiError::BadRequest(message)))
+}
+
+fn find_misspelt_argument(args: &Value, code: &str) -> Option<String> {
+    let given = args.as_object().filter(|it| !it.is_empty())?;
+    let (Use::Fields, read) = arguments_use(code, Language::Javascript) else {
+        return None;
+    };
+    let name = given.keys().find(|it| !read.contains(*it))?;
+    let missing = read.iter().find(|it| !given.contains_key(*it))?;
+    Some(format!(
+        "The program does not read the argument '{name}', and reads '{missing}', which the job does not have. \
+         Correct the name, remove '{name}', or add '{missing}'."
+    ))
+}
+
+/// The same for the names of a grid.
+pub(super) fn check_grid(
     dataset: &DatasetView,
     body: &Value,
     language: Language,
@@ -30,7 +57,7 @@ pub(super) fn check(
 
 fn find_mistake(names: &[String], args: &Value, language: Language, code: &str) -> Option<String> {
     let (kind, taken) = item_use(code, language, names);
-    if kind == ItemUse::Unknown {
+    if kind == Use::Unknown {
         return None;
     }
     let is_of_job = |name: &str| SHARD_PROPERTIES.contains(&name) || args.get(name).is_some();
@@ -52,11 +79,19 @@ fn find_mistake(names: &[String], args: &Value, language: Language, code: &str) 
     let is_given = |name: &str| {
         language == Language::Python && (is_of_job(name) || OTHER_PARAMETERS.contains(&name))
     };
-    let missing = (taken.iter()).find(|it| !names.contains(it) && !is_given(it))?;
     let name = ignored.first()?;
+    if let Some(missing) = (taken.iter()).find(|it| !names.contains(it) && !is_given(it)) {
+        return Some(format!(
+            "The program does not take the grid's '{name}', and takes '{missing}', which the grid does not have. \
+             Correct the name. If '{name}' only repeats the runs, let the program take it too, or add '{missing}' to the grid."
+        ));
+    }
+    let (_, read) = arguments_use(code, language);
+    let missing = read.iter().find(|it| args.get(it).is_none())?;
     Some(format!(
-        "The program does not take the grid's '{name}', and takes '{missing}', which the grid does not have. \
-         Correct the name. If '{name}' only repeats the runs, let the program take it too, or add '{missing}' to the grid."
+        "The program does not take the grid's '{name}', and reads the argument '{missing}', which the job does not have. \
+         To vary '{missing}', give the grid that name and read it as item[\"{missing}\"]. If '{name}' only repeats the runs, \
+         let the program take it too, or pass the argument '{missing}'."
     ))
 }
 
@@ -115,6 +150,34 @@ mod tests {
             let message = mistake("spin angle", code).expect(code);
             assert!(message.contains("not in args"), "{message}");
         }
+    }
+
+    #[test]
+    fn misspelt_name_of_an_argument_is_refused() {
+        for code in [
+            "js: return 10 * (args.angle ?? 5)",
+            "js: export default (item, { args: { angle = 5 } }) => angle",
+            "def run(item, args):\n    return args.get('angle', 5)",
+        ] {
+            let message = mistake("angel", code).expect(code);
+            assert!(message.contains("the argument 'angle'"), "{message}");
+        }
+    }
+
+    #[test]
+    fn spare_argument_is_refused_only_beside_a_missing_one() {
+        let code = "const { rate = 0.25, price } = args;\nreturn price * rate";
+        let message = find_misspelt_argument(&json!({"price": 1, "rat": 2}), code).unwrap();
+        assert!(message.contains("'rat', and reads 'rate'"), "{message}");
+        for args in [
+            json!({"price": 1}),
+            json!({"price": 1, "rate": 2, "title": "spare"}),
+            json!([1, 2]),
+        ] {
+            assert_eq!(find_misspelt_argument(&args, code), None, "{args}");
+        }
+        let passed_on = "return model(args) * args.rate";
+        assert_eq!(find_misspelt_argument(&json!({"size": 2}), passed_on), None);
     }
 
     #[test]
