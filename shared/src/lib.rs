@@ -22,6 +22,7 @@ pub mod language;
 pub mod limits;
 pub mod merkle;
 pub mod outputs;
+pub mod pause;
 pub mod plan;
 pub mod reduce;
 pub mod rng;

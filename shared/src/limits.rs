@@ -45,6 +45,9 @@ pub const MAX_TIME_ROUND_TRIP_MS: u64 = 10_000;
 /// Interval at which a worker resynchronises its clock, in milliseconds.
 pub const TIME_RESYNC_MS: u64 = 600_000;
 
+/// The same for a dormant worker, which needs only the session token that comes with the time.
+pub const DORMANT_TIME_RESYNC_MS: u64 = 3_600_000;
+
 /// Drift between wall and monotonic clock that forces a resynchronisation, in milliseconds.
 pub const MAX_CLOCK_DRIFT_MS: u64 = 5_000;
 
@@ -135,6 +138,9 @@ pub const MAX_ERROR_CHARS: usize = 4096;
 
 /// Initial and maximum reconnect backoff, in milliseconds. Full jitter is applied to each delay.
 pub const RECONNECT_MS: (u64, u64) = (500, 10_000);
+
+/// Maximum reconnect backoff of a dormant worker, in milliseconds. A failed try can cost several kB.
+pub const DORMANT_RECONNECT_MS: u64 = 3_600_000;
 
 /// Size of a checkpoint as it is stored, in bytes: 16 MiB and the sandbox's header.
 pub const MAX_CHECKPOINT_BYTES: usize = (16 << 20) + 64;

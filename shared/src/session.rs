@@ -15,6 +15,7 @@ mod flush;
 mod housekeeping;
 mod link;
 mod types;
+mod window;
 
 use std::collections::VecDeque;
 
@@ -22,6 +23,7 @@ use batches::Batches;
 use contents::ContentCache;
 use flush::Flush;
 use link::Link;
+use window::Window;
 
 #[cfg(test)]
 mod tests;
@@ -78,11 +80,15 @@ pub struct Session {
     /// Time of the last message from the server.
     last_received: Reading,
     flush: Flush,
+    /// `None` if results are sent without flow control.
+    window: Option<Window>,
     alive_at: Millis,
     /// Moving average of the time that one shard takes a slot, in microseconds.
     shard_us: Option<f64>,
     /// The bytes that the daily data limit leaves; `None` without a limit.
     data_left: Option<u64>,
+    /// The bytes by which results may still exceed that limit.
+    result_margin: u64,
     /// The size of the last assignment's frame, per attempt, in bytes.
     attempt_bytes: u64,
     disposed: u64,
@@ -115,9 +121,11 @@ impl Session {
             next_beat: Millis(0),
             last_received: Reading::default(),
             flush: Flush::default(),
+            window: None,
             alive_at: Millis(0),
             shard_us: None,
             data_left: None,
+            result_margin: data_limit::RESULT_MARGIN_BYTES,
             attempt_bytes: 0,
             disposed: 0,
             succeeded: 0,
@@ -125,6 +133,13 @@ impl Session {
             actions: VecDeque::from([Action::Connect]),
             config,
         }
+    }
+
+    /// Limits the results in flight, as a driver with a data limit must.
+    #[must_use]
+    pub fn with_flow_control(mut self) -> Self {
+        self.window = Some(Window::default());
+        self
     }
 
     /// Returns the next action to perform. Call it until it returns `None` after every other call.
@@ -151,7 +166,12 @@ impl Session {
             }
             Input::FetchOverLimit(hash) => self.fetch_over_limit(hash),
             Input::RunOverLimit(attempts) => self.results_over_limit(&attempts),
-            Input::Status(status) => self.worker_status = Some(status),
+            Input::Status(status) => {
+                if self.is_dormant() && !status.is_dormant {
+                    self.link.hurry(now.mono);
+                }
+                self.worker_status = Some(status);
+            }
             Input::Update(update) => self.send_joined(&ToServer::Update(update)),
             Input::Brief(request) => self.send_joined(&ToServer::Brief(request)),
             Input::SandboxAlive => self.alive_at = now.mono,
@@ -307,7 +327,14 @@ impl Session {
         self.parked.clear();
         self.revoked_early.clear();
         self.flush = Flush::default();
-        self.link.closed(now.mono, entropy);
+        if let Some(window) = &mut self.window {
+            *window = Window::default();
+        }
+        self.link.closed(now.mono, self.is_dormant(), entropy);
+    }
+
+    fn is_dormant(&self) -> bool {
+        self.worker_status.as_ref().is_some_and(|it| it.is_dormant)
     }
 
     fn received(&mut self, now: Reading, frame: &[u8], entropy: &mut dyn Entropy) {
@@ -339,6 +366,8 @@ impl Session {
             Ok(ToWorker::Briefing(briefing)) => self.notice(Notice::Briefing(briefing)),
             Ok(ToWorker::Pause(pause)) => self.notice(Notice::Pause(pause)),
             Ok(ToWorker::ScriptEnded(script)) => self.notice(Notice::ScriptEnded(script)),
+            Ok(ToWorker::Echo(number)) => self.echoed(now, number),
+            Ok(ToWorker::Draining) => self.notice(Notice::Draining),
             Ok(ToWorker::Renewed(renewed)) => {
                 self.keep_token(renewed.token);
                 self.notice(Notice::Renewed);
@@ -365,6 +394,8 @@ impl Session {
             | ToWorker::Briefing(_)
             | ToWorker::Pause(_)
             | ToWorker::ScriptEnded(_)
+            | ToWorker::Echo(_)
+            | ToWorker::Draining
             | ToWorker::Assign(_)
             | ToWorker::Disposed(_)
             | ToWorker::Revoke(_)

@@ -1,138 +1,125 @@
 // @ts-check
-// The one account of the device's daily traffic. Every transfer asks it first, and is charged to it. The tabs of a device tell
-// each other what they spend and reserve. The page builder puts it in front of `worker-runtime.js`.
+// The one account of the device's daily traffic. The page builder puts it in front of `worker-runtime.js`.
+//
+// A transfer first reserves all its bytes, and then pays for them shortly before they move. So the stored count covers whatever has
+// moved, however the page ends. Reservations are not stored, and are revoked when they no longer fit.
 
-/** With a limit, other tabs hear at once of this many bytes. Anything else they hear within `REPORT_MS`. */
-const REPORT_BYTES = 32000;
-const REPORT_MS = 1000;
-/** A connected tab sends a heartbeat every 15 s, so one that reports nothing for this long has gone. */
-const TAB_GONE_MS = 60000;
-/** The time in which a reservation that another tab has made at the same moment becomes known. */
-const SETTLE_MS = 100;
-const SETTLE_TRIES = 3;
+/** A smaller change of the count is not stored by itself. */
+const STORE_STEP_BYTES = 16000;
+/** Running transfers may exceed the limit by this much, so that messages and headers do not end one that has only just fitted. */
+const SLACK_BYTES = 200000;
+/** The estimated size of the headers of a request and its response. */
+const REQUEST_BYTES = 1000;
 
-/** @typedef {{ tab: number, day: number, spent: number, reserved: number }} AccountReport */
+/**
+ * @param {number} day counted from 1970, in local time
+ * @returns the bytes that this page has charged, the part of them that it has stored, and those of other pages
+ */
+const newCount = (day) => ({ day, own: 0, stored: 0, others: 0 });
 
-/** `day` counts from 1970, in local time. */
-const account = { tab: Math.random(), day: 0, limit: Infinity, used: 0, reserved: 0, unreported: 0, isReportDue: false };
-/** @type {Map<number, { reserved: number, seenAt: number }>} */
-const otherTabs = new Map();
+const account = { count: newCount(0), limit: Infinity, pendingStores: 0 };
+/** In the order in which they were made. @type {Set<Reservation>} */
+const reservations = new Set();
 
-// Safari has had it since 15.4.
-const Channel = /** @type {any} */ (globalThis).BroadcastChannel;
-const accountChannel = Channel && new Channel('data-account');
-accountChannel?.addEventListener('message', (/** @type {{ data: AccountReport }} */ { data }) => {
-  const isNew = !otherTabs.has(data.tab);
-  otherTabs.set(data.tab, { reserved: data.reserved, seenAt: Date.now() });
-  if (data.day > account.day) setDataLimit(data.day, account.limit);
-  if (data.day === account.day) account.used += data.spent;
-  if (isNew) reportAccount();
-});
+const dataUsed = () => account.count.own + account.count.others;
 
-function reportAccount() {
-  const { tab, day, unreported, reserved } = account;
-  accountChannel?.postMessage({ tab, day, spent: unreported, reserved });
-  account.unreported = 0;
+/** The bytes that are neither used nor reserved. Negative if the limit is overrun. */
+function dataLeft() {
+  if (account.limit === Infinity) return Infinity;
+  return [...reservations].reduce((left, it) => left - it.bytes, account.limit - dataUsed());
 }
-
-function workingTabs() {
-  for (const [tab, { seenAt }] of otherTabs) if (Date.now() - seenAt > TAB_GONE_MS) otherTabs.delete(tab);
-  return [...otherTabs.values()];
-}
-
-/** @param {number} ms */
-const sleep = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
 
 /**
  * @param {number} day a change resets the count
  * @param {number} limit in bytes; `Infinity` for none
  */
 function setDataLimit(day, limit) {
-  if (day !== account.day) Object.assign(account, { day, used: 0, unreported: 0 });
   account.limit = limit;
+  if (day !== account.count.day) {
+    account.count = newCount(day);
+    storeCharges();
+  }
+  revokeExcess();
 }
 
-/** @param {number} bytes that the device had used today when this runtime started */
-function restoreData(bytes) {
-  account.used += bytes;
+/** Resolves once the page has stored the charges so far. That also brings the charges of the device's other pages. */
+async function storeCharges() {
+  const { count } = account;
+  const { day, own, stored } = count;
+  count.stored = own;
+  account.pendingStores++;
+  const total = await /** @type {any} */ (globalThis).storeTraffic(day, own - stored);
+  account.pendingStores--;
+  count.others = Math.max(count.others, total - own);
+  chargeData(0);
 }
 
-const dataUsed = () => account.used;
-
-/** The bytes that are neither used nor reserved. Negative if the limit is overrun. */
-function dataLeft() {
-  if (account.limit === Infinity) return Infinity;
-  return workingTabs().reduce((left, tab) => left - tab.reserved, account.limit - account.used - account.reserved);
-}
-
-/** The bytes that this tab may send without a reservation, while every other tab does the same. */
-const dataShare = () => dataLeft() / (otherTabs.size + 1);
-
-/** @param {number} bytes */
+/** @param {number} bytes negative for a refund */
 function chargeData(bytes) {
-  account.used += bytes;
-  account.unreported += bytes;
-  if (account.limit < Infinity && account.unreported >= REPORT_BYTES) return reportAccount();
-  if (account.isReportDue) return;
-  account.isReportDue = true;
-  sleep(REPORT_MS).then(() => {
-    account.isReportDue = false;
-    reportAccount();
-  });
+  const { count } = account;
+  count.own += bytes;
+  if (account.pendingStores === 0 && Math.abs(count.own - count.stored) >= STORE_STEP_BYTES) storeCharges();
+  revokeExcess();
+}
+
+/** Pays for a try to connect, and for the page's admission check after a failed one. */
+function chargeConnection() {
+  if (navigator.onLine) chargeData(2 * REQUEST_BYTES);
+  storeCharges();
+}
+
+/** Ends the latest transfers until the others fit. One that has paid for all its bytes is the last to go. */
+function revokeExcess() {
+  while (reservations.size > 0 && dataLeft() < -SLACK_BYTES) {
+    const latestFirst = [...reservations].reverse();
+    (latestFirst.find((it) => it.bytes > 0) ?? latestFirst[0]).revoke();
+  }
 }
 
 /** The bytes that one transfer may still move. */
 class Reservation {
   constructor() {
     this.bytes = 0;
+    this.control = new AbortController();
+    /** Aborted once the transfer no longer fits into the limit. */
+    this.signal = this.control.signal;
   }
 
   /**
-   * Sets the reservation to `bytes`. Throws an error named `OverDataLimit` if they do not fit.
+   * Sets the reservation to `bytes`. Throws an error named `OverDataLimit` if they do not fit, or if it was revoked.
    * @param {number} bytes
    */
-  async require(bytes) {
-    for (let tries = 1; ; tries++) {
-      const isGrowing = bytes > this.bytes;
-      this.set(bytes);
-      const isContended = isGrowing && bytes > REPORT_BYTES && account.limit < Infinity && workingTabs().length > 0;
-      if (isContended) await sleep(SETTLE_MS);
-      // A limit that was lowered meanwhile also ends a transfer that has its reservation.
-      if (dataLeft() >= 0 || (!isGrowing && account.used + bytes <= account.limit)) return;
-      this.set(0);
-      if (!isContended || tries === SETTLE_TRIES) throw new DOMException('The daily data limit is reached.', 'OverDataLimit');
-      await sleep(Math.random() * 4 * SETTLE_MS);
-    }
+  require(bytes) {
+    if (bytes > this.bytes && bytes - this.bytes > dataLeft()) this.revoke();
+    if (this.signal.aborted) throw new DOMException('The daily data limit is reached.', 'OverDataLimit');
+    this.bytes = bytes;
+    reservations.add(this);
   }
 
-  /** @param {number} bytes that have moved, reserved or not */
+  /** @param {number} bytes that are about to move, reserved or not; negative for those that have not moved after all */
   spend(bytes) {
-    const covered = Math.min(bytes, this.bytes);
-    this.bytes -= covered;
-    account.reserved -= covered;
+    this.bytes = Math.max(0, this.bytes - bytes);
     chargeData(bytes);
   }
 
-  /** @param {number} bytes */
-  set(bytes) {
-    if (bytes === this.bytes) return;
-    account.reserved += bytes - this.bytes;
-    this.bytes = bytes;
-    if (account.limit < Infinity) reportAccount();
+  /**
+   * Pays for a request, and resolves once that is stored.
+   * @param {number} bodyBytes
+   */
+  prepay(bodyBytes) {
+    this.spend(bodyBytes);
+    chargeData(REQUEST_BYTES);
+    return storeCharges();
+  }
+
+  release() {
+    reservations.delete(this);
+  }
+
+  revoke() {
+    this.release();
+    this.control.abort();
   }
 }
 
-/** The estimated size of the headers of a request and its response. */
-const REQUEST_BYTES = 1000;
-/** The largest socket buffer of common systems. */
-const MAX_IN_FLIGHT_BYTES = 4e6;
-
-/**
- * Estimates the bytes that a broken connection has carried beyond those that `arrived`. Browsers do not tell. TCP has no
- * more in flight than it has delivered, or than fits into its buffer.
- * @param {number} arrived
- * @param {number} size of the whole body
- */
-const lostInFlight = (arrived, size) => Math.max(0, Math.min(arrived, MAX_IN_FLIGHT_BYTES, size - arrived));
-
-Object.assign(globalThis, { setDataLimit, restoreData, dataUsed, dataLeft, dataShare, chargeData, Reservation, REQUEST_BYTES, lostInFlight });
+Object.assign(globalThis, { setDataLimit, dataUsed, dataLeft, chargeData, chargeConnection, Reservation, REQUEST_BYTES });

@@ -1,12 +1,12 @@
 // @ts-check
 // Downloads that continue where a broken or stalled connection has left them, within the data limit. The page builder puts it in
 // front of `worker-runtime.js`.
-/* global Reservation, REQUEST_BYTES, dataLeft, lostInFlight, sleep */
+/* global Reservation, REQUEST_BYTES, dataLeft */
+
+import { backoff, following } from '{{sibling:retry.js}}';
 
 /** `crypto.subtle` cannot hash in parts, so it gets only what fits in memory easily. */
 const MAX_NATIVE_HASH_BYTES = 128 * 2 ** 20;
-const FIRST_BACKOFF_MS = 250;
-const MAX_BACKOFF_MS = 10000;
 /** A download without a byte for this long has stalled. One that waits for its turn gets some every 10 s. */
 const DOWNLOAD_STALL_MS = 30000;
 /** A download that has begun is kept through this many tries without progress, which take five minutes or more. */
@@ -20,14 +20,40 @@ const MAX_BLIND_BYTES = 1e6;
 const MAX_BUFFERED_BYTES = 2 ** 20;
 /** Chunks are moved into a blob, which the browser can keep on disk, once they have this size. */
 const MAX_CHUNKS_BYTES = 16 * 2 ** 20;
-/** A download that lasts longer is charged at this interval. A shorter one may turn out to be from the HTTP cache. */
-const CHARGE_MS = 1000;
+/** A break loses about what the link carries in this time, and at most what the largest socket buffers of common systems hold. */
+const IN_FLIGHT_MS = 100;
+const MAX_LOST_BYTES = 4e6;
 
 /** When any download last got bytes. */
 let lastChunkAt = 0;
+/** Aborted when the worker next becomes dormant. */
+let untilDormant = new AbortController();
+/** While it is dormant, the downloads that wait to go on. @type {((value?: unknown) => void)[] | null} */
+let suspended = null;
 
-/** @param {number} failures in a row */
-const backoff = (failures) => sleep(Math.min(FIRST_BACKOFF_MS * 2 ** (failures - 1), MAX_BACKOFF_MS));
+/**
+ * Suspends the downloads of a paused worker, which keep what they have.
+ * @param {boolean} isDormant
+ */
+function setDormant(isDormant) {
+  if (!isDormant) {
+    suspended?.forEach((resume) => resume());
+    suspended = null;
+  } else if (!suspended) {
+    suspended = [];
+    untilDormant.abort();
+    untilDormant = new AbortController();
+  }
+}
+
+/**
+ * Estimates the bytes of a response that are on their way. Browsers do not tell. TCP has no more in flight than it has delivered.
+ * @param {number} arrived
+ * @param {number} ms in which they have arrived
+ * @param {number} rest of the body
+ */
+const estimateInFlight = (arrived, ms, rest) =>
+  Math.max(0, Math.floor(Math.min(arrived * IN_FLIGHT_MS / Math.max(ms, IN_FLIGHT_MS), MAX_LOST_BYTES, rest)));
 
 /**
  * @param {Blob | ArrayBuffer} data
@@ -48,17 +74,6 @@ async function nativeDigest(data) {
 function wasCached(url, startedAt) {
   const entry = /** @type {PerformanceResourceTiming | undefined} */ (performance.getEntriesByName(url).pop());
   return entry !== undefined && entry.startTime >= startedAt && entry.transferSize === 0 && entry.decodedBodySize > 0;
-}
-
-/**
- * Returns a controller that is also aborted with `signal`.
- * @param {AbortSignal} [signal]
- */
-function following(signal) {
-  const control = new AbortController();
-  signal?.addEventListener('abort', () => control.abort(), { signal: control.signal });
-  if (signal?.aborted) control.abort();
-  return control;
 }
 
 class Download {
@@ -93,19 +108,20 @@ class Download {
   async run(firstTries) {
     try {
       for (let failures = 0, denials = 0; !this.signal?.aborted;) {
-        const [before, startedAt] = [this.received, performance.now()];
+        while (suspended) await new Promise((resolve) => suspended?.push(resolve));
+        const [before, startedAt, { signal: dormancy }] = [this.received, performance.now(), untilDormant];
         const outcome = await this.attempt(DOWNLOAD_STALL_MS * Math.min(failures + 1, 4));
         if (outcome === 'whole' || outcome === 'empty') return outcome === 'whole';
         if (this.received > before) failures = denials = 0;
         // A browser opens only six connections to a server, so a request may wait for other downloads.
-        else if (outcome === 'sized' || (outcome === 'stalled' && lastChunkAt > startedAt)) continue;
+        else if (outcome === 'sized' || dormancy.aborted || (outcome === 'stalled' && lastChunkAt > startedAt)) continue;
         else if (++failures >= (this.received > 0 ? MAX_FRUITLESS_TRIES : firstTries + Number(outcome === 'stalled'))) break;
         else if (outcome === 'denied' && this.received > 0 && ++denials === MAX_DENIALS) break;
         else await backoff(failures);
       }
       throw new Error('The download failed.');
     } finally {
-      this.reservation.set(0);
+      this.reservation.release();
     }
   }
 
@@ -118,14 +134,14 @@ class Download {
     const isLimited = dataLeft() < Infinity;
     const blind = Math.floor(Math.max(0, Math.min(dataLeft() * BLIND_SHARE, MAX_BLIND_BYTES)));
     const allowed = this.size === undefined ? blind : this.size - this.received;
-    await this.reservation.require(allowed + REQUEST_BYTES);
+    this.reservation.require(allowed + REQUEST_BYTES);
     this.reservation.spend(REQUEST_BYTES);
     /** @type {Record<string, string>} */
     const headers = { 'x-worker-token': this.token };
     if (isLimited) headers['x-max-bytes'] = String(allowed);
     if (this.received > 0) headers['range'] = `bytes=${this.received}-`;
     if (this.received > 0 && this.tag) headers['if-range'] = this.tag;
-    const [control, startedAt] = [following(this.signal), performance.now()];
+    const [control, startedAt] = [following(this.signal, this.reservation.signal, untilDormant.signal), performance.now()];
     let timer = setTimeout(() => control.abort(), stallMs);
     const noteProgress = () => {
       clearTimeout(timer);
@@ -141,11 +157,12 @@ class Download {
         return 'sized';
       }
       if (response.status !== 206) this.begin(response.headers);
-      if (this.size !== undefined) await this.reservation.require(this.size - this.received);
+      if (this.size !== undefined) this.reservation.require(this.size - this.received);
       await this.read(response, startedAt, noteProgress);
       return 'whole';
-    } catch (error) {
-      if (/** @type {Error} */ (error).name === 'OverDataLimit') throw error;
+    } catch {
+      // This throws if the data limit has ended the request.
+      this.reservation.require(0);
       return control.signal.aborted ? 'stalled' : 'broken';
     } finally {
       clearTimeout(timer);
@@ -164,6 +181,7 @@ class Download {
   }
 
   /**
+   * Reads a body, and pays ahead for the bytes in flight, since they are lost if the connection or the page ends.
    * @param {Response} response
    * @param {number} startedAt
    * @param {() => void} noteProgress
@@ -171,25 +189,22 @@ class Download {
   async read(response, startedAt, noteProgress) {
     const reader = /** @type {ReadableStream<Uint8Array<ArrayBuffer>>} */ (response.body).getReader();
     const start = this.received;
-    let [charged, chargedAt] = [start, startedAt];
-    try {
-      for (let step; !(step = await reader.read()).done;) {
-        noteProgress();
-        lastChunkAt = performance.now();
-        this.keep(step.value);
-        if (lastChunkAt - chargedAt < CHARGE_MS) continue;
-        this.reservation.spend(this.received - charged);
-        [charged, chargedAt] = [this.received, lastChunkAt];
-        await this.reservation.require(this.reservation.bytes);
-      }
-      if (this.received < (this.size ?? 0)) throw new Error('The response has ended early.');
-      if (this.cache !== 'no-store' && wasCached(this.url, startedAt)) charged = this.received;
-    } catch (error) {
-      this.reservation.spend(lostInFlight(this.received - start, (this.size ?? Infinity) - start));
-      throw error;
-    } finally {
-      this.reservation.spend(this.received - charged);
+    let paid = 0;
+    const payUpTo = (/** @type {number} */ bytes) => {
+      this.reservation.spend(bytes - paid);
+      paid = bytes;
+    };
+    for (let step; !(step = await reader.read()).done;) {
+      noteProgress();
+      lastChunkAt = performance.now();
+      this.keep(step.value);
+      const arrived = this.received - start;
+      // Paying ahead must not end a download of unknown size that would fit.
+      const rest = this.size === undefined ? dataLeft() : this.size - this.received;
+      payUpTo(Math.max(paid, arrived + estimateInFlight(arrived, lastChunkAt - startedAt, rest)));
     }
+    if (this.received < (this.size ?? 0)) throw new Error('The response has ended early.');
+    payUpTo(this.cache !== 'no-store' && wasCached(this.url, startedAt) ? 0 : this.received - start);
   }
 
   /** @param {Uint8Array<ArrayBuffer>} chunk */
@@ -254,4 +269,4 @@ async function fetchCheckpoint(url, token, signal) {
   return (await download.run(8)) ? download.buffer() : undefined;
 }
 
-Object.assign(globalThis, { nativeDigest, fetchFile, fetchText, fetchCheckpoint });
+Object.assign(globalThis, { setDormant, nativeDigest, fetchFile, fetchText, fetchCheckpoint });

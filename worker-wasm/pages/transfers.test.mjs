@@ -5,24 +5,22 @@ import { readFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { test } from 'node:test';
 
-const source = ['data-account.js', 'downloads.js', 'uploads.js'].map((name) => readFileSync(new URL(name, import.meta.url), 'utf8')).join('\n');
+const read = (name) => readFileSync(new URL(name, import.meta.url), 'utf8').replace(/^import .*|^export /gm, '');
+const source = ['traffic-store.js', 'retry.js', 'uploads.js', 'data-account.js', 'downloads.js', 'result-uploads.js'].map(read).join('\n');
 const hashOf = (bytes) => createHash('sha256').update(bytes).digest('hex');
+const sleep = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
 const OVER_LIMIT = { name: 'OverDataLimit' };
 
-// The scripts in a tab of their own, where long timers run at `speed`. Tabs with the same `channels` share a device.
-function tab({ limit = Infinity, channels = [], speed = 1, performance = globalThis.performance } = {}) {
-  class BroadcastChannel extends EventTarget {
-    postMessage(data) {
-      for (const other of channels) if (other !== this) setImmediate(() => other.dispatchEvent(new MessageEvent('message', { data })));
-    }
-  }
-  const scope = { BroadcastChannel };
-  const faster = (start) => (callback, ms) => start(callback, ms > 500 ? ms / speed : ms);
-  const run = new Function('globalThis', 'performance', 'setTimeout', 'setInterval', `${source}\nreturn { accountChannel, wasCached };`);
-  const { accountChannel, wasCached } = run(scope, performance, faster(setTimeout), faster(setInterval));
-  channels.push(accountChannel);
+// The scripts in a page of their own, where long timers run at `speed`. Pages with the same `storage` share a device.
+function tab({ limit = Infinity, storage = new Map(), speed = 1, performance = globalThis.performance } = {}) {
+  const localStorage = { getItem: (key) => storage.get(key), setItem: (key, value) => storage.set(key, value) };
+  const scope = {};
+  const faster = (callback, ms) => setTimeout(callback, ms > 500 ? ms / speed : ms);
+  const run = new Function('globalThis', 'performance', 'setTimeout', 'localStorage', `${source}\nreturn { addTraffic, wasCached, uplink };`);
+  const inner = run(scope, performance, faster, localStorage);
+  scope.storeTraffic = (day, bytes) => sleep(0).then(() => inner.addTraffic(day, bytes));
   scope.setDataLimit(1, limit);
-  return { ...scope, wasCached };
+  return { ...scope, ...inner };
 }
 
 async function serve(context, handler) {
@@ -33,26 +31,34 @@ async function serve(context, handler) {
 }
 
 // Responds with `statuses` in turn, and then stores what it gets. `fail` gets each request that exceeds `most` bytes.
-async function target(context, { statuses = [], most = Infinity, fail = (request) => request.destroy(), keepsParts = true } = {}) {
-  const link = { carried: 0, token: 'token', signal: new AbortController().signal, hashOf: async (it) => hashOf(Buffer.from(await it.arrayBuffer())) };
-  let kept = Buffer.alloc(0);
+// `onRequest` sees each piece first. Requests go to `nodes` in turn.
+async function target(context, { statuses = [], most = Infinity, fail = (request) => request.destroy(), keepsParts = true, nodes = 1, onRequest } = {}) {
+  const control = new AbortController();
+  const link = { carried: 0, failures: 0, token: 'token', control, signal: control.signal, hashOf: async (it) => hashOf(Buffer.from(await it.arrayBuffer())) };
+  const drafts = new Map();
+  let requests = 0;
   link.url = await serve(context, (request, response) => {
-    const { 'upload-length': length, 'upload-offset': offset } = request.headers;
+    const { 'upload-id': id = Math.random(), 'upload-length': length, 'upload-offset': offset } = request.headers;
     const respond = (status, json) => response.writeHead(status, { 'content-type': 'application/json' }).end(JSON.stringify(json));
-    if (length && Number(offset) !== kept.length) return respond(202, { offset: kept.length });
-    const before = length ? kept : Buffer.alloc(0);
+    const name = `${requests++ % nodes} ${id}`;
+    const before = drafts.get(name) ?? Buffer.alloc(0);
+    if (length && Number(offset) !== before.length) return respond(202, { offset: before.length });
+    onRequest?.(Number(request.headers['content-length']));
     let piece = Buffer.alloc(0);
     request.on('data', (chunk) => {
       if (piece.length > most) return;
       link.carried += chunk.length;
       piece = Buffer.concat([piece, chunk]);
-      if (keepsParts) kept = Buffer.concat([before, piece]);
-      if (piece.length > most) fail(request);
+      if (piece.length <= most) return;
+      if (keepsParts) drafts.set(name, Buffer.concat([before, piece]));
+      link.failures++;
+      fail(request, response);
     });
     request.on('end', () => {
       if (piece.length > most) return;
       const status = statuses.shift();
-      kept = status ? before : Buffer.concat([before, piece]);
+      const kept = status ? before : Buffer.concat([before, piece]);
+      drafts.set(name, kept);
       if (status) respond(status, { error: 'The quota is reached.' });
       else if (kept.length < Number(length)) respond(202, { offset: kept.length });
       else respond(200, { hash: hashOf(kept) });
@@ -98,9 +104,10 @@ test('an exceeded quota fails the upload with the error message of the server', 
 
 for (const [fault, options] of [['breaks', {}], ['stalls', { fail() {} }]]) {
   test(`an upload whose connection ${fault} sends no byte twice`, async (context) => {
-    const link = await target(context, { most: 1_200_000, ...options });
-    assert.deepEqual(await uploadLarge(tab({ speed: 15 }), link), { $file: hashOf(large) });
+    const link = await target(context, { most: 400_000, ...options });
+    assert.deepEqual(await uploadLarge(tab({ speed: 30 }), link), { $file: hashOf(large) });
     assert.equal(link.carried, large.length);
+    assert.ok(link.failures > 0);
   });
 
   test(`a download whose connection ${fault} continues with a range`, async (context) => {
@@ -125,15 +132,91 @@ test('nothing moves of a transfer that exceeds the limit', async (context) => {
 
 test('repeats of an upload end at the limit', async (context) => {
   const link = await target(context, { statuses: Array(100).fill(503) });
-  await assert.rejects(uploadLarge(tab({ limit: 6_500_000 }), link), OVER_LIMIT);
-  assert.ok(link.carried > large.length && link.carried <= 6_500_000, String(link.carried));
+  await assert.rejects(uploadLarge(tab({ limit: 3_300_000, speed: 1000 }), link), OVER_LIMIT);
+  assert.ok(link.carried > 250_000 && link.carried <= 3_300_000, String(link.carried));
 });
 
-test('two tabs that start at the same moment share one limit', async (context) => {
-  const [channels, link] = [[], await origin(context, large)];
-  const tabs = [tab({ limit: 5e6, channels }), tab({ limit: 5e6, channels })];
-  await Promise.allSettled(tabs.map((it) => downloadHash(it, link)));
-  assert.equal(link.carried, large.length);
+for (const [proxy, headers, body] of [['an HTML page', {}, '<html>'], ['JSON', { 'content-type': 'application/json' }, '{"error":"Too large"}']]) {
+  test(`after a proxy's 413 with ${proxy}, this upload and the next go in smaller pieces`, async (context) => {
+    const fail = (_, response) => response.writeHead(413, headers).end(body);
+    const [scope, link] = [tab(), await target(context, { most: 100_000, keepsParts: false, fail })];
+    for (let uploads = 0; uploads < 2; uploads++) assert.deepEqual(await uploadLarge(scope, link), { $file: hashOf(large) });
+    assert.equal(link.failures, 1);
+  });
+}
+
+test('a 413 for the smallest piece fails the upload with its message', async (context) => {
+  await assert.rejects(uploadLarge(tab(), await target(context, { statuses: [413, 413] })), { message: 'The quota is reached.' });
+});
+
+test('pieces take two seconds at most on a slow link, so a proxy that buffers them is no stall', () => {
+  let now = 0;
+  const { uplink } = tab({ performance: { now: () => now } });
+  uplink.enter();
+  const secondsAt = (rate) => {
+    const [bytes, noteArrival] = [uplink.nextPieceBytes(), uplink.startSample()];
+    now += 1000 * bytes / rate;
+    noteArrival(bytes, false);
+    return bytes / rate;
+  };
+  assert.deepEqual([20_000, 20_000].map(secondsAt).map(Math.round), [7, 2]);
+  assert.deepEqual(Array(6).fill(40e6).map(secondsAt).pop().toFixed(2), '0.25');
+});
+
+test('an upload whose pieces reach different nodes goes in one request', async (context) => {
+  assert.deepEqual(await uploadLarge(tab(), await target(context, { nodes: 2 })), { $file: hashOf(large) });
+});
+
+test('each piece is stored as charged before it arrives, and an abort charges no further one', async (context) => {
+  const scope = tab({ limit: 1e9 });
+  const uncharged = [];
+  let announced = 0;
+  const onRequest = (bytes) => {
+    announced += bytes;
+    uncharged.push(announced > scope.addTraffic(1, 0));
+    if (announced > 1e6) link.control.abort();
+  };
+  const link = await target(context, { onRequest });
+  await assert.rejects(uploadLarge(scope, link), { name: 'AbortError' });
+  assert.deepEqual(new Set(uncharged), new Set([false]));
+  assert.ok(scope.dataUsed() < announced + 50_000 && scope.dataLeft() === 1e9 - scope.dataUsed(), `${scope.dataUsed()}, ${announced}`);
+});
+
+test('a lowered limit ends the latest transfers, and lets one finish that fits', async (context) => {
+  const scope = tab({ limit: 1e9 });
+  const [first, second] = [await target(context), await target(context, { most: 0, fail() {} })];
+  const stalled = await origin(context, large, { most: 1000, fail() {} });
+  const transfers = [uploadLarge(scope, first), uploadLarge(scope, second), downloadHash(scope, stalled)];
+  while (stalled.carried === 0 || second.failures === 0) await sleep(5);
+  scope.setDataLimit(1, 3_700_000);
+  const outcomes = await Promise.allSettled(transfers);
+  assert.deepEqual(outcomes.map((it) => it.reason?.name), [undefined, 'OverDataLimit', 'OverDataLimit']);
+});
+
+test('a later page goes on with the count of the day, and the next day starts at 0', async (context) => {
+  const storage = new Map();
+  await uploadLarge(tab({ storage }), await target(context));
+  const later = tab({ storage, limit: 5e6 });
+  await sleep(0);
+  await assert.rejects(uploadLarge(later, await target(context)), OVER_LIMIT);
+  later.setDataLimit(2, 5e6);
+  await sleep(0);
+  assert.equal(later.dataUsed(), 0);
+});
+
+test('a dormant worker closes its download, and continues it when it wakes', async (context) => {
+  let isClosed = false;
+  const fail = (response) => {
+    response.on('close', () => (isClosed = true));
+    scope.setDormant(true);
+  };
+  const [scope, link] = [tab(), await origin(context, large, { most: 2_000_000, fail })];
+  const download = downloadHash(scope, link);
+  while (!isClosed) await sleep(5);
+  await sleep(50);
+  assert.equal(link.carried, 2_000_000);
+  scope.setDormant(false);
+  assert.equal(await download, hashOf(large));
 });
 
 test('a download is cached only if its own entry proves that', () => {

@@ -1,203 +1,247 @@
 // @ts-check
-// Uploads of checkpoints and of results that are too large for a frame. They continue after a broken or stalled connection
-// (`docs/API.md` has the protocol), within the data limit. The page builder puts it in front of `worker-runtime.js`.
-/* global Reservation, REQUEST_BYTES, backoff, following, lostInFlight */
+// The uploader of the volunteer's page and of the dashboard. `docs/API.md` has the protocol.
+//
+// A browser neither tells how a request's body advances, nor recalls what it has given to its socket. So a body goes in pieces that
+// take a moment each. Their responses show the progress, also behind a proxy that passes on only whole requests.
 
-/** Smaller buffers stay in the JSON as base64. */
-const MIN_FILE_BYTES = 65536;
-/** A body up to this size is sent again after a failure, and no piece is made smaller. */
-const MIN_PIECE_BYTES = 256 * 1024;
-/** Browsers do not tell how a request's body advances, so the server is asked at this interval. */
-const WATCH_MS = 15000;
-/** A piece has stalled after this many such intervals without progress. The server may wait two of them for free space. */
-const STALL_WATCHES = 3;
-/**
- * Statuses that are not retried: too large, and over the storage quota. After other errors the server may be
- * restarting.
- */
-const FINAL_STATUSES = [413, 507];
-const BUFFER_REFERENCE = /\{"\$bytes":(\d+)\}/g;
+import { backoff, following } from '{{sibling:retry.js}}';
+
+const MIN_PIECE_BYTES = 32 * 1024;
+const MAX_PIECE_BYTES = 16 * 2 ** 20;
+/** A body up to this size that goes in one request is not resumable, which spares the server a draft. */
+const MAX_PLAIN_BYTES = 256 * 1024;
+/** The pieces in flight are sized to take this long together. */
+const WINDOW_SECONDS = 2;
+/** The rate that is assumed before the first piece, in bytes a second, and the factor by which one piece can raise it. */
+const FIRST_RATE = 64 * 1024;
+const MAX_RATE_GROWTH = 8;
+/** Browsers open six connections to a server, so further uploads would only wait inside them. */
+const MAX_UPLOADS = 6;
+/** A request has stalled after this time, plus a multiple of what its body should take. The server may wait 30 s for free space. */
+const STALL_MS = 45000;
+const STALL_FACTOR = 8;
+/** The largest socket buffer of common systems. */
+const SOCKET_BUFFER_BYTES = 4e6;
+/** Once the server has lost the start of one upload this often, all go in one request each for a while. */
+const MAX_LOSSES = 2;
+const WHOLE_REQUESTS_MS = 10 * 60000;
 
 /**
- * @typedef {{ url: string, token: string, signal: AbortSignal }} UploadTarget
- * @typedef {UploadTarget & { hashOf: (blob: Blob) => Promise<string> }} ResultTarget
  * @typedef {{ status: number, json: { offset?: number, hash?: string, error?: string } | null }} UploadResponse
+ *
+ * @typedef {object} UploadTarget
+ * @property {string} url
+ * @property {'POST' | 'PUT'} method
+ * @property {HeadersInit} headers
+ * @property {(status: number, failures: number) => boolean} isFinal whether an error ends the upload. Status 0 means no response
+ * @property {AbortSignal} [signal]
+ * @property {(sent: number) => void} [onProgress]
+ * @property {Meter} [meter]
+ *
+ * @typedef {object} Meter the upload's share of a data limit, as `Reservation` in `data-account.js` documents it
+ * @property {AbortSignal} signal
+ * @property {(bytes: number) => void} require
+ * @property {(bytes: number) => void} spend
+ * @property {(bytes: number) => Promise<void>} prepay
  */
 
-class Upload {
+/** The way to the server, which a page's uploads share. */
+export class Uplink {
+  /** @param {(rate: number) => number} maxInFlight in bytes, for a rate in bytes a second */
+  constructor(maxInFlight = () => Infinity) {
+    this.maxInFlight = maxInFlight;
+    this.rate = FIRST_RATE;
+    this.inFlight = 0;
+    this.delivered = 0;
+    /** A size that a proxy has accepted after it refused a larger one. */
+    this.maxRequest = Infinity;
+    /** Until this time, a load balancer is taken to spread the pieces of an upload over several nodes. */
+    this.scattersUntil = 0;
+    this.uploads = 0;
+    /** @type {((value?: unknown) => void)[]} */
+    this.waiting = [];
+  }
+
+  async enter() {
+    if (this.uploads < MAX_UPLOADS) this.uploads++;
+    else await new Promise((resolve) => this.waiting.push(resolve));
+  }
+
+  leave() {
+    const next = this.waiting.shift();
+    if (next) next();
+    else this.uploads--;
+  }
+
+  nextPieceBytes() {
+    if (Date.now() < this.scattersUntil) return this.maxRequest;
+    const window = Math.min(this.rate * WINDOW_SECONDS, this.maxInFlight(this.rate), MAX_PIECE_BYTES);
+    return Math.max(MIN_PIECE_BYTES, Math.min(window / this.uploads, window - this.inFlight, this.maxRequest));
+  }
+
+  /** Returns a function that updates the rate with the bytes of a piece that have arrived, and with those of others meanwhile. */
+  startSample() {
+    const [delivered, startedAt] = [this.delivered, performance.now()];
+    return (/** @type {number} */ bytes, /** @type {boolean} */ isEnd) => {
+      this.delivered += bytes;
+      const seconds = (performance.now() - startedAt) / 1000;
+      const rate = Math.min((this.delivered - delivered) / seconds, MAX_RATE_GROWTH * this.rate);
+      // The end of a body may be too short to fill the link.
+      if (rate > this.rate || !isEnd || seconds > WINDOW_SECONDS) this.rate = Math.max(rate, MIN_PIECE_BYTES / WINDOW_SECONDS);
+    };
+  }
+}
+
+export class Upload {
   /**
-   * @param {'POST' | 'PUT'} method
    * @param {Blob} body
+   * @param {Uplink} uplink
    * @param {UploadTarget} target
    */
-  constructor(method, body, target) {
-    this.method = method;
+  constructor(body, uplink, target) {
     this.body = body;
+    this.uplink = uplink;
     this.target = target;
-    this.reservation = new Reservation();
-    this.isResumable = body.size > MIN_PIECE_BYTES;
-    /** Whether the server has joined the body from several requests. */
-    this.isJoined = false;
     this.id = String(Math.random());
+    this.offset = 0;
+    this.isResumable = false;
+    /** Whether the server has joined the body at the place where a request broke off. */
+    this.isMended = false;
+    /** The largest piece to try, and whether a 413 has set it. */
+    this.ceiling = Infinity;
+    this.wasTooLarge = false;
+    this.failures = 0;
+    this.losses = 0;
   }
 
   /**
-   * Sends everything in one request, and the rest in pieces if that fails.
-   * @param {(status: number) => boolean} isFinal whether an error response ends the upload
+   * Resolves with the response to the whole body, or with a final error response. Rejects if it is aborted or its meter throws.
    * @returns {Promise<UploadResponse>}
    */
-  async run(isFinal) {
-    const { size } = this.body;
-    const isLast = (/** @type {UploadResponse} */ { status }) => status === 200 || status === 201 || isFinal(status);
+  async run() {
+    this.checkAllowed();
+    await this.uplink.enter();
     try {
-      for (let offset = 0, piece = size, failures = 0; ;) {
-        await this.reservation.require(size - offset + REQUEST_BYTES);
-        const end = Math.min(size, offset + piece);
-        const { response, hasFailed } = await this.sendPiece(offset, end, STALL_WATCHES + failures, isLast);
-        if (isLast(response)) return response;
-        const reached = response.json?.offset ?? 0;
-        if (reached > offset) {
-          piece = reached === end ? 2 * piece : Math.max(MIN_PIECE_BYTES, reached - offset);
-          [offset, failures, this.isJoined] = [reached, 0, true];
-          continue;
-        }
-        // A proxy may pass on only whole requests.
-        if (hasFailed && reached === offset) piece = Math.max(MIN_PIECE_BYTES, Math.floor((end - offset) / 4));
-        // The server has lost the start, or this was another node.
-        else [offset, piece, this.id] = [0, size, String(Math.random())];
-        await backoff(++failures);
+      for (;;) {
+        const response = await this.sendPiece();
+        if (response) return response;
       }
     } finally {
-      this.reservation.set(0);
+      this.uplink.leave();
     }
   }
 
-  /**
-   * Sends and charges a piece. After a failure, the response is that to the question how much has arrived.
-   * @param {number} offset
-   * @param {number} end
-   * @param {number} stallWatches
-   * @param {(response: UploadResponse) => boolean} isLast
-   */
-  async sendPiece(offset, end, stallWatches, isLast) {
-    const control = following(this.target.signal);
-    let [charged, idleWatches, carried] = [offset, 0, end];
-    const watch = setInterval(async () => {
-      if (++idleWatches > stallWatches) return control.abort();
-      const reached = (this.isResumable && (await this.request(control.signal)).json?.offset) || 0;
-      if (control.signal.aborted || reached <= charged) return;
-      this.reservation.spend(reached - charged);
-      [charged, idleWatches] = [reached, 0];
-      this.reservation.require(this.reservation.bytes).catch(() => control.abort());
-    }, WATCH_MS);
-    try {
-      let response = await this.request(control.signal, offset, end);
-      clearInterval(watch);
-      control.abort();
-      const hasFailed = response.status !== 202 && !isLast(response);
-      if (hasFailed) response = await this.askForOffset(isLast);
-      const arrived = (response.json?.offset ?? 0) - offset;
-      // If the server has seen nothing, a proxy may have taken all of it.
-      if (arrived > 0) carried = offset + arrived + lostInFlight(arrived, end - offset);
-      return { response, hasFailed };
-    } finally {
-      this.reservation.spend(Math.max(0, carried - charged));
+  checkAllowed() {
+    if (this.target.signal?.aborted) throw new DOMException('The upload was aborted.', 'AbortError');
+    this.target.meter?.require(this.body.size - this.offset);
+  }
+
+  /** @param {UploadResponse} response */
+  isLast({ status }) {
+    return status === 200 || status === 201 || (status !== 202 && this.target.isFinal(status, this.failures));
+  }
+
+  /** @returns {Promise<UploadResponse | undefined>} the last response, or nothing if the upload goes on */
+  async sendPiece() {
+    const { body: { size }, offset, uplink } = this;
+    this.checkAllowed();
+    const bytes = Math.floor(Math.min(size - offset, uplink.nextPieceBytes(), this.ceiling));
+    this.isResumable = bytes < size || size > MAX_PLAIN_BYTES;
+    const noteArrival = uplink.startSample();
+    let response = await this.request(this.body.slice(offset, offset + bytes));
+    if (response.status === 413 && bytes > MIN_PIECE_BYTES) {
+      [this.ceiling, this.wasTooLarge] = [Math.max(MIN_PIECE_BYTES, bytes / 4), true];
+      return undefined;
     }
+    const hasFailed = ![200, 201, 202].includes(response.status);
+    if (hasFailed && !this.isLast(response)) response = await this.askForOffset();
+    if (this.isLast(response)) {
+      if (!hasFailed) noteArrival(bytes, true);
+      return response;
+    }
+    const arrived = (response.json?.offset ?? 0) - offset;
+    if (arrived > 0) {
+      noteArrival(arrived, false);
+      this.advance(arrived, bytes);
+      return undefined;
+    }
+    // A proxy may pass on only whole requests, and may refuse a large one by closing its connection.
+    if (hasFailed && arrived === 0) this.ceiling = Math.max(MIN_PIECE_BYTES, Math.min(bytes, MAX_PIECE_BYTES) / 4);
+    else this.restart();
+    await this.pause();
+    return undefined;
   }
 
   /**
-   * @param {(response: UploadResponse) => boolean} isLast
-   * @returns {Promise<UploadResponse>}
+   * @param {number} arrived
+   * @param {number} bytes of the piece
    */
-  async askForOffset(isLast) {
-    for (let failures = 1; !this.target.signal.aborted; failures++) {
-      if (!this.isResumable) return { status: 202, json: { offset: 0 } };
-      const control = following(this.target.signal);
-      const timer = setTimeout(() => control.abort(), WATCH_MS * Math.min(failures, STALL_WATCHES));
-      const response = await this.request(control.signal);
-      clearTimeout(timer);
-      control.abort();
-      if (response.status === 202 || isLast(response)) return response;
-      await backoff(failures);
-      await this.reservation.require(this.reservation.bytes);
+  advance(arrived, bytes) {
+    this.offset += arrived;
+    this.failures = 0;
+    this.isMended ||= arrived !== bytes;
+    if (this.wasTooLarge) this.uplink.maxRequest = this.ceiling;
+    else this.ceiling *= 1.1;
+    this.target.meter?.spend(Math.min(0, arrived + SOCKET_BUFFER_BYTES - bytes));
+    this.target.onProgress?.(this.offset);
+  }
+
+  /** Begins again, because the server has restarted, or the piece has reached another node. */
+  restart() {
+    [this.offset, this.id, this.isMended] = [0, String(Math.random()), false];
+    if (++this.losses < MAX_LOSSES) return;
+    this.uplink.scattersUntil = Date.now() + WHOLE_REQUESTS_MS;
+    if (!this.wasTooLarge) this.ceiling = Infinity;
+  }
+
+  /** Waits after a failure, and lets another upload go meanwhile. */
+  async pause() {
+    this.uplink.leave();
+    await backoff(++this.failures);
+    await this.uplink.enter();
+  }
+
+  /** @returns {Promise<UploadResponse>} one with the offset, or the last one */
+  async askForOffset() {
+    if (!this.isResumable) return { status: 202, json: { offset: 0 } };
+    for (;;) {
+      this.checkAllowed();
+      const response = await this.request(null);
+      if (response.status === 202 || this.isLast(response)) return response;
+      await this.pause();
     }
-    throw new DOMException('The upload was aborted.', 'AbortError');
   }
 
   /**
    * Sends a piece, or without one asks how much has arrived. The status is 0 if no whole response comes.
-   * @param {AbortSignal} signal
-   * @param {number} [offset]
-   * @param {number} [end]
+   * @param {Blob | null} piece
    * @returns {Promise<UploadResponse>}
    */
-  async request(signal, offset, end) {
-    /** @type {Record<string, string>} */
-    const headers = { 'x-worker-token': this.target.token };
-    if (this.isResumable) Object.assign(headers, { 'upload-id': this.id, 'upload-length': String(this.body.size) });
-    if (this.isResumable && offset !== undefined) headers['upload-offset'] = String(offset);
-    const body = offset === undefined ? null : this.body.slice(offset, end);
-    this.reservation.spend(REQUEST_BYTES);
+  async request(piece) {
+    const { uplink, target: { url, method, signal, meter } } = this;
+    const headers = new Headers(this.target.headers);
+    if (this.isResumable) {
+      headers.set('upload-id', this.id);
+      headers.set('upload-length', String(this.body.size));
+      if (piece) headers.set('upload-offset', String(this.offset));
+    }
+    const bytes = piece?.size ?? 0;
+    const stallMs = (STALL_MS + STALL_FACTOR * 1000 * bytes / uplink.rate) * Math.min(this.failures + 1, 4);
+    const control = following(signal, meter?.signal);
+    const timer = setTimeout(() => control.abort(), stallMs);
+    uplink.inFlight += bytes;
     try {
-      const response = await fetch(this.target.url, { method: this.method, headers, body, signal });
+      await meter?.prepay(bytes);
+      if (control.signal.aborted) meter?.spend(-bytes);
+      const response = await fetch(url, { method, headers, body: piece, cache: 'no-store', signal: control.signal });
       const isJson = response.headers.get('content-type')?.includes('json');
       return { status: response.status, json: isJson ? await response.json() : null };
     } catch {
       return { status: 0, json: null };
+    } finally {
+      uplink.inFlight -= bytes;
+      clearTimeout(timer);
+      control.abort();
     }
   }
 }
-
-/**
- * @param {Blob} body
- * @param {ResultTarget} target
- * @returns {Promise<string>} the hash under which the server has stored it
- */
-async function uploadFile(body, target) {
-  for (let failures = 1; ; failures++) {
-    const upload = new Upload('POST', body, target);
-    const { status, json } = await upload.run((it) => FINAL_STATUSES.includes(it));
-    if (FINAL_STATUSES.includes(status)) throw new Error(json?.error ?? 'A proxy in front of the server limits the size of requests.');
-    if (json?.hash && (!upload.isJoined || json.hash === (await target.hashOf(body)))) return json.hash;
-    await backoff(failures);
-  }
-}
-
-/**
- * Stores the large parts of a result. The same result always gets the same JSON, so that devices can be compared.
- * @param {string | undefined} json nothing if the last buffer has it
- * @param {ArrayBuffer[]} buffers
- * @param {number} maxBytes of the JSON that is returned
- * @param {ResultTarget} target
- * @returns {Promise<string>} the JSON that refers to the stored parts. Rejects with an error named `OverDataLimit` if they do not fit
- */
-async function uploadResult(json, buffers, maxBytes, target) {
-  const parts = json === undefined ? buffers.slice(0, -1) : buffers;
-  const references = /** @type {string[]} */ ([]);
-  for (const part of parts) {
-    references.push(
-      part.byteLength < MIN_FILE_BYTES
-        ? JSON.stringify({ $bytes: btoa(Array.from(new Uint8Array(part), (it) => String.fromCharCode(it)).join('')) })
-        : JSON.stringify({ $file: await uploadFile(new Blob([part]), target) }),
-    );
-  }
-  const text = json ?? new TextDecoder().decode(buffers[parts.length]);
-  const resolved = text.replace(BUFFER_REFERENCE, (reference, index) => references[index] ?? reference);
-  const blob = new Blob([resolved]);
-  return blob.size <= maxBytes ? resolved : JSON.stringify({ $file: await uploadFile(blob, target), json: true });
-}
-
-/**
- * @param {string} url
- * @param {string} token
- * @param {AbortSignal} signal
- * @param {ArrayBuffer} body
- * @returns {Promise<boolean | undefined>} whether it has changed what is stored; nothing if the latest one should be sent instead
- */
-async function sendCheckpoint(url, token, signal, body) {
-  const upload = new Upload('PUT', new Blob([body]), { url, token, signal });
-  const { status } = await upload.run((it) => it >= 400 || (it === 0 && !upload.isResumable));
-  return [200, 201, ...FINAL_STATUSES].includes(status) ? status === 201 : undefined;
-}
-
-Object.assign(globalThis, { uploadResult, sendCheckpoint });

@@ -22,9 +22,8 @@ let problem = browserProblem();
 /** @type {Promise<void> | null} Starts only with the switch, since requesting an adapter can wake a graphics card. */
 let adapterCheck = null;
 let isAdapterChecked = false;
-/** @type {AbortController | null} The request for the device's lock. */
+/** @type {AbortController | null} Ends the offer. */
 let claim = null;
-let isOffered = false;
 
 /** @param {string} key */
 function isSet(key) {
@@ -46,8 +45,7 @@ function remember() {
 
 function browserProblem() {
   if (!isSecureContext) return 'Not available: browsers allow it only on https pages.';
-  const { gpu, locks } = /** @type {any} */ (navigator);
-  return gpu && locks ? '' : 'Not available: this browser has no WebGPU.';
+  return /** @type {any} */ (navigator).gpu ? '' : 'Not available: this browser has no WebGPU.';
 }
 
 async function adapterProblem() {
@@ -58,31 +56,20 @@ async function adapterProblem() {
   return isSoftware && !isSet(SOFTWARE_KEY) ? 'Not available: this browser only emulates a graphics card in software.' : '';
 }
 
-/** @param {boolean} offers */
-function setOffered(offers) {
-  isOffered = offers;
-  box.dispatchEvent(new Event(offers ? 'offer' : 'withdraw'));
-  refresh();
-}
-
-/** Waits until no other tab offers the GPU, then offers it until `signal` aborts. @param {AbortSignal} signal */
+/** @param {AbortSignal} signal */
 function offerUntil(signal) {
-  const hold = async () => {
+  // The page's program may be the caller, and takes no event until it has returned.
+  queueMicrotask(() => {
     if (signal.aborted) return;
-    const aborted = new Promise((resolve) => signal.addEventListener('abort', resolve));
-    setOffered(true);
+    signal.addEventListener('abort', () => queueMicrotask(() => box.dispatchEvent(new Event('withdraw'))));
+    box.dispatchEvent(new Event('offer'));
     watchGpu(signal, stopAfterOverrun);
-    await aborted;
-    setOffered(false);
-  };
-  // The request rejects if it is aborted while waiting for the lock.
-  navigator.locks.request(SWITCH_KEY, { signal }, hold).catch(() => {});
+  });
 }
 
 function statusText() {
   if (hasOverrun) return tr('Switched off after a program held the graphics card too long. Reload the page to switch it on again.');
-  if (claim === null) return tr(problem);
-  return isOffered ? tr('Offered to jobs that ask for it.') : tr('Another tab of this browser offers it.');
+  return claim === null ? tr(problem) : tr('Offered to jobs that ask for it.');
 }
 
 function refresh() {
@@ -111,7 +98,7 @@ function refresh() {
 function stopAfterOverrun() {
   hasOverrun = true;
   overrunNotice.hidden = false;
-  // The stored setting switches the other tabs off too, so that none of them takes over.
+  // The stored setting switches the other tabs off too.
   box.checked = false;
   remember();
   refresh();

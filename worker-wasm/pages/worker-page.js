@@ -4,6 +4,7 @@ import init, { start_page } from '{{sibling:worker.js}}';
 import { chooseLanguage } from '{{sibling:language.js}}';
 import { allowDarkView } from '{{sibling:dark-view.js}}';
 import { keepScreenOn } from '{{sibling:screen.js}}';
+import { addTraffic } from '{{sibling:traffic-store.js}}';
 
 // The page's only Trusted Types policy, which allows these URLs.
 const scripts = { runtime: '{{sibling:worker-runtime.js}}', unpacker: '{{later:unpack.js}}' };
@@ -18,6 +19,11 @@ function unpackForRuntime({ data, ports: [port] }) {
   unpacker.onmessage = (response) => port.postMessage(response.data);
   unpacker.onerror = () => { unpacker.terminate(); port.postMessage(null); };
   unpacker.postMessage(data);
+}
+
+// Serves `storeTraffic` in `worker-runtime.js`.
+function storeForRuntime({ data: { traffic }, ports: [port] }) {
+  if (traffic) port.postMessage(addTraffic(...traffic));
 }
 
 let sourceRequests = 0;
@@ -36,6 +42,7 @@ async function showFunctions({ data: { pythonInput } }) {
 self.startWorker = () => {
   const runtime = start('runtime');
   runtime.addEventListener('message', unpackForRuntime);
+  runtime.addEventListener('message', storeForRuntime);
   runtime.addEventListener('message', showFunctions);
   return runtime;
 };

@@ -1,4 +1,4 @@
-// Entry point of the runtime's Web Worker, and the two functions that the runtime imports.
+// Entry point of the runtime's Web Worker, and the functions that the runtime imports.
 
 import init, { start_runtime } from '{{sibling:worker.js}}';
 
@@ -8,6 +8,16 @@ self.unpack = (packed, hash) => new Promise((resolve, reject) => {
   const { port1, port2 } = new MessageChannel();
   port1.onmessage = ({ data }) => data ? resolve(data) : reject();
   postMessage({ packed, hash }, [port2]);
+});
+
+// Has the page add to the stored count of the day's traffic, and resolves with the total.
+self.storeTraffic = (day, bytes) => new Promise((resolve) => {
+  const { port1, port2 } = new MessageChannel();
+  port1.onmessage = ({ data }) => {
+    port1.close();
+    resolve(data);
+  };
+  postMessage({ traffic: [day, bytes] }, [port2]);
 });
 
 // The HTTP fallback for networks that block WebSockets.

@@ -6,10 +6,10 @@ use serde::{Deserialize, Serialize};
 use shared::caption::{DeviceName, JobPurpose};
 use shared::cores::CoreUse;
 use shared::ids::{JobId, WorkerId, WorkerSecret};
+use shared::pause::PauseCause;
 use shared::wire::{AdminPause, ByeReason, Credential, DeviceFacts, DeviceRecord, RejectionReason};
 
 use crate::memory::MemoryBudget;
-use crate::rules::PauseCause;
 use crate::settings::Settings;
 
 /// Page -> runtime.
@@ -29,12 +29,6 @@ pub(crate) enum ToRuntime {
     Memory(MemoryBudget),
     /// The volunteer's name for the device.
     Name(Option<DeviceName>),
-    /// The bytes that this device had transferred on a day when the runtime started.
-    Traffic {
-        /// Days since 1970, in local time.
-        day: u32,
-        bytes: u64,
-    },
     /// Start no new shards.
     Pause {
         /// Milliseconds since 1970; `None` pauses until `Resume`.
@@ -103,6 +97,8 @@ pub(crate) enum FromRuntime {
     /// The server's record, without the work of this visit.
     Record(DeviceRecord),
     AdminPause(Option<AdminPause>),
+    /// An admin ends the session once its running shards are done.
+    Draining,
     /// The verified source of a job, in response to [`ToRuntime::ShowJob`].
     Source {
         job: JobId,
@@ -130,6 +126,8 @@ pub(crate) struct RuntimeStatus {
     pub(crate) running: u32,
     /// The number of queued shards.
     pub(crate) queued: u32,
+    /// The number of running shards whose results are being uploaded.
+    pub(crate) uploading: u32,
     /// Results that the server has not confirmed.
     pub(crate) unconfirmed: u32,
     /// Results that the server has confirmed, without failures.
@@ -153,8 +151,8 @@ pub(crate) struct RuntimeStatus {
     pub(crate) is_loading: bool,
     /// The time limit in seconds of a load that was given up, until another one succeeds.
     pub(crate) abandoned_load_s: Option<u64>,
-    /// The daily data limit in MB, if it is reached.
-    pub(crate) reached_limit_mb: Option<u32>,
+    /// The daily data limit in kB, if it is reached.
+    pub(crate) reached_limit_kb: Option<u32>,
     /// Days since 1970, in local time.
     pub(crate) day: u32,
     /// Bytes transferred on that day.

@@ -2,27 +2,12 @@
 //!
 //! Pure: the conditions are an argument. Manual pauses are in `runtime::governor`.
 
-use serde::{Deserialize, Serialize};
+use shared::pause::PauseCause;
 
 use crate::settings::Settings;
 
 /// Hysteresis: a low battery must rise this many percentage points above the threshold to end the pause.
 const RECOVERY_PERCENT: u8 = 5;
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum PauseCause {
-    /// The volunteer paused manually.
-    Hand,
-    /// The device is on battery, and work is allowed only on mains power.
-    Unplugged,
-    LowBattery,
-    /// The page is hidden, and work is allowed only while it is visible.
-    Hidden,
-    /// The time is outside the allowed hours.
-    Hours,
-    /// The daily data limit is used up.
-    DataCap,
-}
 
 const RULES: [PauseCause; 5] = [
     PauseCause::Unplugged,

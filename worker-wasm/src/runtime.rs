@@ -40,5 +40,5 @@ mod uploads;
 #[cfg(target_family = "wasm")]
 pub(crate) use {
     driver::start,
-    traffic::{daily_limit_mb, is_local_host},
+    traffic::{daily_limit_kb, is_local_host},
 };

@@ -2,11 +2,13 @@
 
 use serde::{Deserialize, Serialize};
 
-/// The number of settings in the stored line.
+/// The number of settings. The stored line has them in order, and then the kB by which the data limit exceeds its whole MB.
 pub(crate) const COUNT: usize = 10;
 
-/// The number that stands for a data limit of 0 MB, since 0 stands for an empty field.
-pub(crate) const NO_DATA: u32 = u32::MAX;
+/// The number that stands for a data limit below 1 MB, since 0 stands for an empty field.
+const NO_DATA: u32 = u32::MAX;
+
+pub(crate) const KB_PER_MB: u32 = 1000;
 
 const LAST_MINUTE: u32 = 24 * 60 - 1;
 
@@ -26,8 +28,8 @@ pub(crate) struct Settings {
     pub(crate) from: u16,
     /// The end of the allowed hours. A value below `from` means the next day; an equal one means all day.
     pub(crate) to: u16,
-    /// The daily data limit, in units of 10^6 bytes, if the volunteer has set one.
-    pub(crate) data_cap_mb: Option<u32>,
+    /// The daily data limit, in units of 1000 bytes, if the volunteer has set one.
+    pub(crate) data_cap_kb: Option<u32>,
     /// Keep the screen on while the page is visible.
     pub(crate) is_kept_awake: bool,
     /// The memory for all executors, in MB; 0 if the volunteer has set none.
@@ -76,10 +78,10 @@ impl Settings {
             is_visible_only: visible > 0,
             from: narrow(from, LAST_MINUTE),
             to: narrow(to, LAST_MINUTE),
-            data_cap_mb: match cap {
+            data_cap_kb: match cap {
                 0 => None,
                 NO_DATA => Some(0),
-                _ => Some(cap),
+                _ => Some(cap.saturating_mul(KB_PER_MB)),
             },
             is_kept_awake: awake > 0,
             memory_mb: if memory == 0 {
@@ -100,10 +102,10 @@ impl Settings {
             self.is_visible_only.into(),
             self.from.into(),
             self.to.into(),
-            match self.data_cap_mb {
+            match self.data_cap_kb {
                 None => 0,
-                Some(0) => NO_DATA,
-                Some(cap) => cap,
+                Some(0..KB_PER_MB) => NO_DATA,
+                Some(cap) => cap / KB_PER_MB,
             },
             self.is_kept_awake.into(),
             self.memory_mb,
@@ -118,12 +120,18 @@ impl Settings {
                 *number = read;
             }
         }
-        Self::of(numbers)
+        let rest_kb = line.split(' ').nth(COUNT).and_then(|it| it.parse().ok());
+        let mut settings = Self::of(numbers);
+        if let Some(cap) = &mut settings.data_cap_kb {
+            *cap = cap.saturating_add(rest_kb.unwrap_or(0));
+        }
+        settings
     }
 
     pub(crate) fn line(&self) -> String {
         let mut line = String::new();
-        for number in self.numbers() {
+        let rest_kb = self.data_cap_kb.unwrap_or(0) % KB_PER_MB;
+        for number in self.numbers().into_iter().chain([rest_kb]) {
             line += &number.to_string();
             line.push(' ');
         }
@@ -142,13 +150,19 @@ mod tests {
     }
 
     #[test]
-    fn data_limit_of_zero_differs_from_none() {
-        assert_eq!(Settings::parse("0 100 0 20 0 0 0 0 0 0 ").data_cap_mb, None);
-        let settings = Settings {
-            data_cap_mb: Some(0),
-            ..Settings::default()
-        };
-        assert_eq!(Settings::parse(&settings.line()), settings);
+    fn data_limit_keeps_its_fraction_and_zero_differs_from_none() {
+        assert_eq!(Settings::parse("0 100 0 20 0 0 0 0 0 0 ").data_cap_kb, None);
+        assert_eq!(
+            Settings::parse("0 100 0 20 0 0 0 25 0 0 ").data_cap_kb,
+            Some(25_000)
+        );
+        for kb in [0, 500, 1000, 2500, u32::MAX] {
+            let settings = Settings {
+                data_cap_kb: Some(kb),
+                ..Settings::default()
+            };
+            assert_eq!(Settings::parse(&settings.line()), settings);
+        }
     }
 
     #[test]

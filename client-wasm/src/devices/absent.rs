@@ -1,4 +1,4 @@
-//! The tables of devices that are not connected: members that are away, refused browsers and banned devices.
+//! The tables of devices that are not connected: members that are away, refused browsers, and dismissed or banned devices.
 
 use http_api::{AwayDevice, BannedWorker, IsoTime, Refusal, WorkerList};
 
@@ -10,6 +10,14 @@ pub const REFUSAL_HEADS: &[&str] = &["Browser", "Reason", "Attempts", "Last atte
 pub const BAN_HEADS: &[&str] = &["Device", "Banned", ""];
 
 pub fn away(list: &WorkerList, now: IsoTime) -> Vec<Row> {
+    last_visits(list.away.as_deref(), now)
+}
+
+pub fn dismissed(list: &WorkerList, now: IsoTime) -> Vec<Row> {
+    last_visits(list.dismissed.as_deref(), now)
+}
+
+fn last_visits(devices: Option<&[AwayDevice]>, now: IsoTime) -> Vec<Row> {
     let row = |device: &AwayDevice| {
         let details = hint(&[
             device.group.as_ref().map(|it| format!("group {it}")),
@@ -36,7 +44,7 @@ pub fn away(list: &WorkerList, now: IsoTime) -> Vec<Row> {
         ];
         row
     };
-    list.away.iter().flatten().map(row).collect()
+    devices.unwrap_or_default().iter().map(row).collect()
 }
 
 pub fn refusals(list: &WorkerList, now: IsoTime) -> Vec<Row> {

@@ -7,9 +7,7 @@ use http_api::{
 use shared::caption::Caption;
 use shared::ids::JobId;
 
-use super::row::{
-    Action, Piece, Row, age, by_admin, device_row, hint, more, or_dash, piece, plain, state,
-};
+use super::row::{Action, Piece, Row, age, device_row, hint, more, or_dash, piece, plain, state};
 use crate::format::{ago, counted, duration, grouped, undirected};
 
 pub const HEADS: &[&str] = &[
@@ -70,6 +68,7 @@ fn row(worker: &WorkerMetrics, metrics: &ClusterMetrics, list: &WorkerList) -> R
     let away = list
         .away
         .iter()
+        .chain(&list.dismissed)
         .flatten()
         .find(|it| it.worker_id == *worker_id);
     let name = listed
@@ -85,7 +84,7 @@ fn row(worker: &WorkerMetrics, metrics: &ClusterMetrics, list: &WorkerList) -> R
         (None, WorkerPresence::Idle) => "idle",
         (None, WorkerPresence::Busy) => "busy",
     };
-    let paused_by = (word == "paused").then(|| by_admin(condition.paused_by.as_ref()));
+    let paused_by = condition.pause_description().filter(|_| word == "paused");
     let busy_slots = max_slots.saturating_sub(worker.available_slots);
     let mean = (work.completed_jobs > 0)
         .then(|| duration(worker.avg_duration_ms.0.round() as u64) + " each");
@@ -115,6 +114,8 @@ fn row(worker: &WorkerMetrics, metrics: &ClusterMetrics, list: &WorkerList) -> R
             Action::Rename,
             pause,
         ];
+    } else if banned.is_none() {
+        row.actions = vec![Action::Ban, Action::Rename];
     }
     row
 }

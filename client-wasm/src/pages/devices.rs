@@ -41,6 +41,11 @@ pub(crate) fn sections() -> Element {
                 .dense()
                 .section("Members that are away"),
         )
+        .child(
+            absent("dismissed", absent::AWAY_HEADS, absent::dismissed)
+                .dense()
+                .section("Dismissed devices"),
+        )
         .child(absent("banned", absent::BAN_HEADS, absent::bans).section("Banned devices"))
         .child(Table::new("servers", nodes::HEADS, None, Box::new(node_rows)).section("Servers"))
 }

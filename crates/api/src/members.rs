@@ -8,7 +8,7 @@ use shared::ids::WorkerId;
 
 use super::{DeviceContribution, IsoTime};
 
-/// A member without a connected worker.
+/// A device without a connected worker.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]

@@ -7,6 +7,7 @@ use shared::features::Feature;
 use shared::group::GroupName;
 use shared::ids::{JobId, WorkerId};
 use shared::language::Language;
+use shared::pause::PauseCause;
 use shared::wire::DeviceFacts;
 
 use super::{AwayDevice, DeviceSummary, IsoTime, JsNumber, Refusal};
@@ -28,6 +29,10 @@ pub struct WorkerList {
     /// With `all=1`: up to 1,000 members that are away, most recently seen first.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub away: Option<Vec<AwayDevice>>,
+    /// With `all=1`: up to 1,000 devices that need an invite to return, because an admin has drained or disconnected them, or
+    /// revoked their invite. The most recently seen is first.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub dismissed: Option<Vec<AwayDevice>>,
     /// With `all=1`: the refusals of the last seven days, newest first.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub refusals: Option<Vec<Refusal>>,
@@ -62,6 +67,7 @@ impl From<Vec<WorkerRow>> for WorkerList {
             workers,
             banned: Vec::new(),
             away: None,
+            dismissed: None,
             refusals: None,
         }
     }
@@ -95,6 +101,9 @@ pub struct WorkerCondition {
     /// The name of that admin's key; omitted for `CLIENT_API_KEY`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub paused_by: Option<KeyName>,
+    /// The reason why the device has paused itself, as it reports it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub own_pause: Option<PauseCause>,
     /// The group of its invite.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub group: Option<GroupName>,
@@ -123,8 +132,24 @@ impl WorkerCondition {
         match self {
             Self { draining: true, .. } => Some("draining"),
             Self { silent: true, .. } => Some("silent"),
-            Self { paused: true, .. } => Some("paused"),
+            Self { paused: true, .. }
+            | Self {
+                own_pause: Some(_), ..
+            } => Some("paused"),
             _ => None,
+        }
+    }
+
+    /// Completes "paused …" with each pause that the device has.
+    pub fn pause_description(&self) -> Option<String> {
+        let admin = self
+            .paused_by
+            .as_ref()
+            .map_or("the operator", KeyName::as_str);
+        match (self.paused, self.own_pause.map(PauseCause::description)) {
+            (true, Some(own)) => Some(format!("by {admin}, and {own}")),
+            (true, None) => Some(format!("by {admin}")),
+            (false, own) => own.map(Into::into),
         }
     }
 }
@@ -312,6 +337,7 @@ mod tests {
             silent: false,
             paused: false,
             paused_by: None,
+            own_pause: None,
             group: None,
             current_job_id: Some(JobId::from_random([1; 16])),
             round_trip_ms: Some(12),

@@ -36,7 +36,7 @@ const RUNTIME_PARTS: [&str; 5] = [
     "downloads.js",
     "file-cache.js",
     "jit-probe.js",
-    "uploads.js",
+    "result-uploads.js",
 ];
 /// The sources of the iframe in which job code runs.
 const SANDBOX_DIR: &str = "worker-wasm/sandbox";

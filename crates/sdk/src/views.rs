@@ -203,6 +203,8 @@ pub struct WorkerListView {
     #[serde(default)]
     pub away: Vec<AwayView>,
     #[serde(default)]
+    pub dismissed: Vec<AwayView>,
+    #[serde(default)]
     pub refusals: Vec<RefusalView>,
 }
 

@@ -51,6 +51,8 @@ pub struct Visit {
 pub enum DeviceScope {
     /// The devices that can come back with the session token of their last visit.
     Members,
+    /// The devices whose membership an admin has ended without a ban.
+    Dismissed,
     /// The paused devices, also those whose membership has ended.
     Paused,
 }

@@ -175,6 +175,11 @@ impl Browser {
         self.open_in(profile, url).await
     }
 
+    /// Whether even the tabs of [`Self::open_isolated`] share their storage.
+    pub(crate) fn has_one_profile(&self) -> bool {
+        self.kind == BrowserKind::OldestFirefox || matches!(self.control, Control::WebDriver(_))
+    }
+
     /// Opens `url` in a tab of the default profile.
     pub async fn open(&self, url: &str) -> Result<Page> {
         self.open_in(None, url).await

@@ -25,7 +25,18 @@ pub struct WorkerTab {
 impl WorkerTab {
     /// Opens an invite as a new device and waits until Start is enabled.
     pub async fn open(browser: &Browser, invite_url: &str) -> Result<Self> {
-        Self::new(browser.open_isolated(invite_url).await?).await
+        let tab = Self::new(browser.open_isolated(invite_url).await?).await?;
+        if browser.has_one_profile() {
+            tab.overlook_other_tabs().await?;
+        }
+        Ok(tab)
+    }
+
+    /// Keeps this page working when another tab of its profile starts, as a suspended page does not notice that either.
+    pub async fn overlook_other_tabs(&self) -> Result<()> {
+        let script = "{ const { getItem } = Storage.prototype; \
+            Storage.prototype.getItem = function (key) { return key === 'cluster_working_page' ? null : getItem.call(this, key) } } 0";
+        self.page.evaluate(script).await.map(drop)
     }
 
     /// Opens an invite in a second tab of the device that `other` is on.

@@ -1,4 +1,4 @@
-//! The stored devices, and the members among them that are away.
+//! The stored devices, and those among them that are away.
 
 use std::collections::HashSet;
 
@@ -33,9 +33,10 @@ pub(super) async fn absent(
 
 pub(super) async fn away(
     app: &App,
+    scope: DeviceScope,
     connected: &[WorkerRow],
 ) -> Result<Vec<AwayDevice>, StoreError> {
-    let members = absent(app, DeviceScope::Members, connected, MAX_AWAY).await?;
+    let devices = absent(app, scope, connected, MAX_AWAY).await?;
     let row = |device: ListedDevice| {
         let (pause, visit) = (app.admin_actions.pause_of(device.secret), device.last_visit);
         AwayDevice {
@@ -50,5 +51,5 @@ pub(super) async fn away(
             paused_by: pause.and_then(|it| it.by),
         }
     };
-    Ok(members.into_iter().map(row).collect())
+    Ok(devices.into_iter().map(row).collect())
 }

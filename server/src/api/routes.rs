@@ -533,7 +533,7 @@ fn devices() -> Vec<Route> {
                 .query(
                     "all",
                     flag(),
-                    "adds the members that are away, and recent refusals",
+                    "adds the devices that are away or dismissed, and recent refusals",
                 )
                 .gives::<WorkerList>(200),
         ),

@@ -11,7 +11,7 @@ use http_api::{
 use serde::{Deserialize, Serialize};
 use shared::caption::DeviceName;
 use shared::ids::{WorkerId, WorkerSessionId};
-use store::{SessionAction, Viewer};
+use store::{DeviceScope, SessionAction, Viewer};
 
 use super::body::JsonBody;
 use super::{members, refusals, run_to_completion};
@@ -32,12 +32,13 @@ pub(crate) async fn list(
     Query(query): Query<HashMap<String, String>>,
 ) -> Result<Json<WorkerList>, ApiError> {
     let rows = everywhere(&app, client.viewer()).await?;
-    let (away, refusals) = match query.get("all").map(String::as_str) {
+    let (away, dismissed, refusals) = match query.get("all").map(String::as_str) {
         Some("1" | "true") => (
-            Some(members::away(&app, &rows).await?),
+            Some(members::away(&app, DeviceScope::Members, &rows).await?),
+            Some(members::away(&app, DeviceScope::Dismissed, &rows).await?),
             Some(refusals::recent(&app).await?),
         ),
-        Some(_) | None => (None, None),
+        Some(_) | None => (None, None, None),
     };
     let banned = match app.admin_actions.has_bans() {
         true => app.store.banned_devices(MAX_BANNED).await?,
@@ -52,6 +53,7 @@ pub(crate) async fn list(
     Ok(Json(WorkerList {
         banned: banned.collect(),
         away,
+        dismissed,
         refusals,
         ..rows.into()
     }))

@@ -163,7 +163,7 @@ impl Dispatcher {
                 let _ = reply.send(self.dismiss(&target).await);
             }
             Message::Drain(session, reply) => {
-                self.step(Event::WorkerDraining { session }).await;
+                self.drain(session).await;
                 let _ = reply.send(());
             }
             Message::ApplyPauses => {

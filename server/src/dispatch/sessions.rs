@@ -7,8 +7,11 @@ use http_api::WorkerCondition;
 use scheduler::{Event, WorkerView};
 use shared::group::GroupName;
 use shared::ids::{Digest32, JobId, Nonce, WorkerId, WorkerSessionId};
+use shared::pause::PauseCause;
 use shared::time::Millis;
-use shared::wire::{AdminPause, ByeReason, DeviceFacts, ToWorker, Welcome, WorkerLimits};
+use shared::wire::{
+    AdminPause, ByeReason, DeviceFacts, ToWorker, Welcome, WorkerLimits, WorkerStatus,
+};
 
 use super::preparation::Preparation;
 use super::silence::Signs;
@@ -38,6 +41,9 @@ struct Session {
     device: Arc<DeviceFacts>,
     last_seen: Millis,
     pause: Option<AdminPause>,
+    /// These two are from the worker's latest status.
+    own_pause: Option<PauseCause>,
+    is_dormant: bool,
     /// The worker's latest credit, which reflects the volunteer's limits. The scheduler gets 0 instead during `pause`.
     credit: u32,
     /// `None` while the worker is disconnected.
@@ -106,6 +112,8 @@ impl Sessions {
             device: join.device,
             last_seen: now,
             pause,
+            own_pause: None,
+            is_dormant: false,
             credit: join.credit,
             socket: Some(socket),
         };
@@ -142,6 +150,12 @@ impl Sessions {
         let session = self.known.get_mut(&session)?;
         session.device = Arc::clone(device);
         Some(&session.worker)
+    }
+
+    pub(super) fn note_status(&mut self, session: WorkerSessionId, status: &WorkerStatus) {
+        if let Some(known) = self.known.get_mut(&session) {
+            (known.own_pause, known.is_dormant) = (status.pause, status.is_dormant);
+        }
     }
 
     /// Records a worker's credit, and returns the credit that the scheduler may use.
@@ -245,6 +259,7 @@ impl Sessions {
             silent: view.is_silent,
             paused: pause.is_some(),
             paused_by: pause.and_then(|it| it.by.clone()),
+            own_pause: session.and_then(|it| it.own_pause),
             group: session.and_then(|it| it.group.clone()),
             current_job_id: view.job,
             round_trip_ms: socket.and_then(|socket| socket.round_trip_ms),
@@ -288,8 +303,9 @@ impl Sessions {
         self.known.values().any(|session| session.socket.is_some())
     }
 
-    pub(super) fn send_to_all(&self, message: &ToWorker) {
-        for session in self.known.values() {
+    /// Sends a message to every worker that is not dormant.
+    pub(super) fn send_to_active(&self, message: &ToWorker) {
+        for session in self.known.values().filter(|it| !it.is_dormant) {
             session.send(message);
         }
     }

@@ -62,6 +62,7 @@ pub(super) fn message(
         | ToServer::Sync { .. }
         | ToServer::Credit { .. }
         | ToServer::Leave
+        | ToServer::Probe(_)
         | ToServer::Device(_)
         | ToServer::Arithmetic(_) => Ok(()),
     }

@@ -155,6 +155,7 @@ impl Connection {
             | ToServer::Arithmetic(_)
             | ToServer::Update(_)
             | ToServer::Brief(_)
+            | ToServer::Probe(_)
             | ToServer::Status(_) => return Err(Violation.into()),
         };
         checks::hello(&hello)?;
@@ -259,7 +260,16 @@ impl Connection {
             Beat::Dead => Err(End::Silent),
             Beat::Rest(pause) => Ok(pause),
             Beat::Receiving(pause) => self.stand_in_for_beat(me).await.map(|()| pause),
-            Beat::Ping(pause) => self.ping().await.map(|()| pause),
+            Beat::KeepAlive(pause) => {
+                self.outbox.send(&ToWorker::KEEP_ALIVE);
+                Ok(pause)
+            }
+            Beat::Ping(pause) => {
+                if self.heartbeat.is_dormant() {
+                    self.outbox.send(&ToWorker::KEEP_ALIVE);
+                }
+                self.ping().await.map(|()| pause)
+            }
         }
     }
 
@@ -269,8 +279,7 @@ impl Connection {
         if delay < Duration::from_millis(BEAT_INTERVAL_MS) {
             return Ok(());
         }
-        // A page sees no pings, and reconnects if it gets no message for long.
-        self.outbox.send(&ToWorker::Disposed(Vec::new()));
+        self.outbox.send(&ToWorker::KEEP_ALIVE);
         match delay < MAX_BEAT_DELAY {
             true => self.report(me.claims.session, Report::Sending, 0).await,
             false => Ok(()),
@@ -340,6 +349,10 @@ impl Connection {
                 self.brief(me, *request);
                 return Ok(());
             }
+            ToServer::Probe(number) => {
+                self.outbox.send(&ToWorker::Echo(number));
+                return Ok(());
+            }
             ToServer::Leave => Report::Leave,
             ToServer::Slots { slots } => {
                 Report::Slots(slots.min(self.gateway.settings.limits.max_slots))
@@ -348,6 +361,8 @@ impl Connection {
             ToServer::Arithmetic(class) => Report::Arithmetic(class),
             ToServer::Status(mut status) => {
                 self.note_features(me, status.features);
+                let skipped = status.is_dormant.then(|| self.socket.dormant_keep_alives());
+                self.heartbeat.replace_pings(skipped.unwrap_or(0));
                 let group = me.claims.group.as_ref();
                 let is_other_machine = group.is_none_or(|name| name.as_str() != LOCAL_GROUP);
                 status.features = status.features.with_other_machine(is_other_machine);

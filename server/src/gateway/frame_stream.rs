@@ -2,12 +2,13 @@
 
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, LazyLock, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use axum::body::{Body, Bytes};
 use axum::extract::ws::Message;
 use futures_util::{StreamExt, stream};
+use shared::wire::{self, ToWorker};
 use store::random;
 use tokio::sync::{Semaphore, mpsc};
 use tokio::time::timeout;
@@ -24,6 +25,8 @@ pub(super) const MAX_OPEN: usize = 1024;
 /// Safari can withhold a chunk that arrives while the page is busy, until the next one comes. So a burst of frames is
 /// followed by a ping after each of these pauses. The second is for a page that was still busy at the first.
 const PAUSES_BEFORE_PINGS: [Duration; 2] = [Duration::from_millis(200), Duration::from_secs(2)];
+/// No pings follow this frame, because their pongs would cost a dormant worker far more than it does.
+static KEEP_ALIVE: LazyLock<Bytes> = LazyLock::new(|| framed(&wire::encode(&ToWorker::KEEP_ALIVE)));
 
 /// The open streams, by name.
 #[derive(Debug, Clone, Default)]
@@ -95,7 +98,9 @@ impl Streams {
                 None => Ok(sent.recv().await),
             };
             let (frame, pings) = match frame {
-                Ok(Some(ping)) if ping.len() == LENGTH_BYTES => (ping, pings),
+                Ok(Some(ping)) if ping.len() == LENGTH_BYTES || ping == *KEEP_ALIVE => {
+                    (ping, pings)
+                }
                 Ok(frame) => (frame?, 0),
                 Err(_) => (framed(&[]), pings + 1),
             };

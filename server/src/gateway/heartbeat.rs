@@ -12,6 +12,9 @@ const LARGE_BACKLOG_BYTES: usize = 16 * 1024;
 /// The further time that such a ping gets. The worker sends a heartbeat of its own within it.
 const BACKLOG_GRACE: Duration = Duration::from_millis(BEAT_INTERVAL_MS);
 
+/// The longest time between keep-alives. Proxies commonly close a connection that is idle for a minute.
+const MAX_KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(40);
+
 /// Ping state of one connection.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Heartbeat {
@@ -25,6 +28,9 @@ pub(super) struct Heartbeat {
     read_at_ping: u64,
     /// The bytes sent since the last pong.
     backlog: usize,
+    /// The number of keep-alives between two pings, and of those sent since the last ping.
+    keep_alives: u8,
+    keep_alives_sent: u8,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -39,6 +45,8 @@ enum State {
 pub(super) enum Beat {
     /// Send a ping, and call `due` again after this delay.
     Ping(Duration),
+    /// Send a message that needs no response, and call `due` again after this delay.
+    KeepAlive(Duration),
     /// Call `due` again after this delay.
     Rest(Duration),
     /// Like `Rest`, but the pong waits behind bytes that are arriving.
@@ -56,6 +64,8 @@ impl Heartbeat {
             has_received: false,
             read_at_ping: 0,
             backlog: 0,
+            keep_alives: 0,
+            keep_alives_sent: 0,
         }
     }
 
@@ -63,6 +73,15 @@ impl Heartbeat {
     pub(super) fn first(&self) -> Duration {
         let interval = u64::try_from(self.interval.as_millis()).unwrap_or(u64::MAX);
         Duration::from_millis(1 + random::below(interval))
+    }
+
+    /// Puts this many keep-alives between two pings, which saves a dormant worker's data.
+    pub(super) const fn replace_pings(&mut self, keep_alives: u8) {
+        self.keep_alives = keep_alives;
+    }
+
+    pub(super) const fn is_dormant(&self) -> bool {
+        self.keep_alives > 0
     }
 
     /// Records that a whole message was received.
@@ -82,7 +101,11 @@ impl Heartbeat {
     pub(super) fn due(&mut self, read: u64) -> Beat {
         let before = std::mem::replace(&mut self.state, State::Resting);
         let rest = self.interval.saturating_sub(self.pong_timeout);
-        if before == State::Resting {
+        if before == State::Resting && self.keep_alives_sent < self.keep_alives {
+            self.keep_alives_sent += 1;
+            Beat::KeepAlive(MAX_KEEP_ALIVE_INTERVAL.min(2 * self.interval))
+        } else if before == State::Resting {
+            self.keep_alives_sent = 0;
             (self.state, self.has_received, self.read_at_ping) = (State::Pinged, false, read);
             Beat::Ping(self.pong_timeout)
         } else if time_for(read - self.read_at_ping) >= self.pong_timeout {
@@ -113,6 +136,18 @@ mod tests {
             heartbeat.mark_seen();
             assert_eq!(heartbeat.due(0), Beat::Rest(INTERVAL - TIMEOUT));
         }
+    }
+
+    #[test]
+    fn dormant_worker_is_pinged_rarely_but_still_found_dead() {
+        let mut heartbeat = Heartbeat::new(INTERVAL, TIMEOUT);
+        heartbeat.replace_pings(2);
+        let keep_alive = Beat::KeepAlive(MAX_KEEP_ALIVE_INTERVAL);
+        let expected = [keep_alive, keep_alive, Beat::Ping(TIMEOUT), Beat::Dead];
+        assert_eq!([0; 4].map(|read| heartbeat.due(read)), expected);
+        assert_eq!(heartbeat.due(0), keep_alive);
+        heartbeat.replace_pings(0);
+        assert_eq!(heartbeat.due(0), Beat::Ping(TIMEOUT));
     }
 
     #[test]

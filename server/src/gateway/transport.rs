@@ -39,6 +39,15 @@ impl Transport {
         }
     }
 
+    /// Returns the number of keep-alives between two pings of a dormant worker. On the HTTP fallback, each pong costs a
+    /// request, and usually a new connection.
+    pub(super) const fn dormant_keep_alives(&self) -> u8 {
+        match self {
+            Self::Socket(..) => 3,
+            Self::Frames(_) => 45,
+        }
+    }
+
     /// Notes that the worker was admitted.
     pub(super) fn welcome(&self) {
         match self {

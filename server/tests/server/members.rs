@@ -1,7 +1,8 @@
 //! Pausing devices, and the list of members that are away.
 
 use serde_json::{Value, json};
-use shared::wire::{AdminPause, ToServer, ToWorker};
+use shared::pause::PauseCause;
+use shared::wire::{AdminPause, ToServer, ToWorker, WorkerStatus};
 
 use crate::groups::{device, invite_to};
 use crate::support::{Client, Offer, Process, TestServer, Worker};
@@ -151,4 +152,42 @@ async fn invalid_selection_pauses_nothing() {
         listed(&server.client, "workers", "paused").await,
         json!([null])
     );
+}
+
+#[tokio::test]
+async fn volunteers_pause_is_listed_and_a_drained_device_can_be_found() {
+    let server = TestServer::start().await;
+    let client = &server.client;
+    let mut worker = Worker::offer(&server.url, &device(1, &client.invite().await)).await;
+    for (pause, expected) in [
+        (Some(PauseCause::Hand), json!(["manual"])),
+        (None, json!([null])),
+    ] {
+        let status = WorkerStatus {
+            pause,
+            ..WorkerStatus::default()
+        };
+        worker
+            .send_message(&ToServer::Status(Box::new(status)))
+            .await;
+        give_credit(&mut worker, 0).await;
+        assert_eq!(listed(client, "workers", "ownPause").await, expected);
+    }
+
+    client
+        .post(
+            "/api/workers/device-1/name",
+            &json!({"deviceName": "Lab PC"}),
+        )
+        .await;
+    assert!(matches!(worker.next().await, ToWorker::Briefing(_)));
+    client.post("/api/workers/device-1/drain", &json!({})).await;
+    assert_eq!(worker.next().await, ToWorker::Draining);
+    assert!(matches!(worker.next().await, ToWorker::Bye { .. }));
+    assert_eq!(
+        listed(client, "dismissed", "deviceName").await,
+        json!(["Lab PC"])
+    );
+    client.post("/api/workers/device-1/ban", &json!({})).await;
+    assert_eq!(listed(client, "dismissed", "deviceName").await, json!([]));
 }

@@ -50,6 +50,8 @@ async fn bring(worker: &mut Worker, assigned: &Assigned) {
             | ToWorker::Briefing(_)
             | ToWorker::Pause(_)
             | ToWorker::ScriptEnded(_)
+            | ToWorker::Echo(_)
+            | ToWorker::Draining
             | ToWorker::Renewed(_)
             | ToWorker::Bye { .. } => {}
         }

@@ -6,7 +6,7 @@
 
 use super::{Envelope, EnvelopeError, Verified};
 use crate::ids::Nonce;
-use crate::limits::{MAX_CLOCK_DRIFT_MS, MAX_TIME_ROUND_TRIP_MS, TIME_RESYNC_MS};
+use crate::limits::{MAX_CLOCK_DRIFT_MS, MAX_TIME_ROUND_TRIP_MS};
 use crate::time::{Reading, UnixMillis};
 
 /// The reason for rejecting a time response.
@@ -77,14 +77,15 @@ impl TrustedClock {
         })
     }
 
-    /// Returns whether to request the time: it is unknown or stale, and no request is pending within its timeout.
-    pub fn needs_sync(&self, reading: Reading) -> bool {
+    /// Returns whether to request the time: it is unknown or older than `max_age_ms`, and no request is pending within
+    /// its timeout.
+    pub fn needs_sync(&self, reading: Reading, max_age_ms: u64) -> bool {
         match (self.pending_request, self.anchor) {
             (Some((_, requested_at)), _) => reading.since(requested_at) > MAX_TIME_ROUND_TRIP_MS,
             (None, None) => true,
             (None, Some(anchor)) => {
                 self.now(reading).is_none()
-                    || reading.mono.since(anchor.requested_at.mono) >= TIME_RESYNC_MS
+                    || reading.mono.since(anchor.requested_at.mono) >= max_age_ms
             }
         }
     }

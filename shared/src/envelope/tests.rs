@@ -8,6 +8,7 @@ use super::test_signers;
 use super::vectors::{self, TestSigners};
 use super::*;
 use crate::ids::{Digest32, JobId, Nonce, ShardIndex, WorkerSessionId};
+use crate::limits::TIME_RESYNC_MS;
 use crate::time::{Millis, Reading};
 
 const NOW: UnixMillis = UnixMillis(1_800_000_000_000);
@@ -339,9 +340,9 @@ fn answer(clock: &mut TrustedClock, challenge: Nonce, at: Reading) -> Result<(),
 fn trusted_clock_follows_server_not_wall_clock() {
     let challenge = Nonce::from_bytes([4; 16]);
     let mut clock = TrustedClock::default();
-    assert!(clock.needs_sync(reading(5, 1_000)));
+    assert!(clock.needs_sync(reading(5, 1_000), TIME_RESYNC_MS));
     clock.ask(challenge, reading(5, 1_000));
-    assert!(!clock.needs_sync(reading(6, 1_001)));
+    assert!(!clock.needs_sync(reading(6, 1_001), TIME_RESYNC_MS));
     assert_eq!(clock.now(reading(6, 1_001)), None);
     assert_eq!(answer(&mut clock, challenge, reading(105, 1_100)), Ok(()));
     assert_eq!(clock.now(reading(205, 1_200)), Some(NOW.plus(200)));
@@ -361,7 +362,7 @@ fn slow_time_response_is_rejected() {
         answer(&mut clock, challenge, reading(10_001, 9_000)),
         Err(TimeError::TooSlow(10_001))
     );
-    assert!(clock.needs_sync(reading(10_001, 9_000)));
+    assert!(clock.needs_sync(reading(10_001, 9_000), TIME_RESYNC_MS));
     assert_eq!(clock.now(reading(10_001, 9_000)), None);
 }
 
@@ -389,10 +390,13 @@ fn sleep_or_clock_change_forces_resync() {
         (100_000, 5_001, "stopped"),
     ] {
         assert_eq!(clock.now(reading(wall, mono)), None, "{what}");
-        assert!(clock.needs_sync(reading(wall, mono)), "{what}");
+        assert!(
+            clock.needs_sync(reading(wall, mono), TIME_RESYNC_MS),
+            "{what}"
+        );
     }
     assert!(
-        clock.needs_sync(reading(700_000, 600_000)),
+        clock.needs_sync(reading(700_000, 600_000), TIME_RESYNC_MS),
         "after ten minutes"
     );
 }

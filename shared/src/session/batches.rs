@@ -259,9 +259,13 @@ impl Batches {
         Some((pace.run_us as f64).max(wall_us) / f64::from(pace.finished))
     }
 
-    /// Takes unsent results for one frame of at most `max_bytes`, and marks them as sent. Returns `None` if there are
-    /// none.
-    pub(super) fn unsent_frame(&mut self, max_bytes: usize) -> Option<Vec<ResultBatch>> {
+    /// Takes unsent results for one frame, and marks them as sent. The frame exceeds `wanted_bytes` only for a single result,
+    /// and never `max_bytes`. Returns `None` if there are none.
+    pub(super) fn unsent_frame(
+        &mut self,
+        wanted_bytes: usize,
+        max_bytes: usize,
+    ) -> Option<Vec<ResultBatch>> {
         self.must_resend = false;
         let mut frame: Vec<ResultBatch> = Vec::new();
         let mut bytes = FRAME_SLACK;
@@ -272,7 +276,7 @@ impl Batches {
             };
             let result = fitting(result, max_bytes);
             bytes += size_of_result(&result);
-            if bytes > max_bytes && !frame.is_empty() {
+            if bytes > wanted_bytes && !frame.is_empty() {
                 break;
             }
             let row = ResultRow {

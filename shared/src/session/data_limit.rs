@@ -5,19 +5,32 @@ use super::types::Notice;
 use crate::ids::{AttemptId, Digest32};
 use crate::wire::{self, RejectionReason};
 
-/// Results may exceed the limit by this many bytes, so that the shards which run when it is reached are not lost.
-const RESULT_MARGIN_BYTES: u64 = 250_000;
+/// Results may exceed the limit by this many bytes in all, so that the shards which run when it is reached are not lost.
+pub(super) const RESULT_MARGIN_BYTES: u64 = 250_000;
 
 impl Session {
     /// Sets the bytes that the daily data limit leaves; `None` without a limit.
-    pub const fn set_data_left(&mut self, bytes: Option<u64>) {
+    pub fn set_data_left(&mut self, bytes: Option<u64>) {
         self.data_left = bytes;
+        if bytes.is_none_or(|it| it >= RESULT_MARGIN_BYTES) {
+            self.result_margin = RESULT_MARGIN_BYTES;
+        }
+    }
+
+    /// Takes a frame of results from the bytes that are left, and then from the margin.
+    pub(super) const fn spend_on_results(&mut self, bytes: u64) {
+        if let Some(left) = &mut self.data_left {
+            self.result_margin = self
+                .result_margin
+                .saturating_sub(bytes.saturating_sub(*left));
+            *left = left.saturating_sub(bytes);
+        }
     }
 
     /// Returns the attempts whose results are about to be sent, for the first time or again, but do not fit.
     pub(super) fn drop_unaffordable_results(&mut self) {
         if let Some(left) = self.data_left {
-            let attempts = self.batches.unsent_beyond(left + RESULT_MARGIN_BYTES);
+            let attempts = self.batches.unsent_beyond(left + self.result_margin);
             self.results_over_limit(&attempts);
         }
     }

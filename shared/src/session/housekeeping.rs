@@ -1,13 +1,14 @@
 //! Timer-driven and change-driven messages: due results, heartbeats and credit.
 
 use super::types::{Action, Entropy};
+use super::window::{WINDOW_BYTES, Window};
 use super::{MAX_FRAME_BYTES, Session};
 use crate::limits::{
-    BEAT_INTERVAL_MS, LONG_SILENCE_MS, MAX_ATTEMPTS_PER_LEAF, MAX_SILENCE_MS, MAX_UNDISPOSED_BYTES,
-    MAX_UNDISPOSED_RESULTS,
+    BEAT_INTERVAL_MS, DORMANT_TIME_RESYNC_MS, LONG_SILENCE_MS, MAX_ATTEMPTS_PER_LEAF,
+    MAX_SILENCE_MS, MAX_UNDISPOSED_BYTES, MAX_UNDISPOSED_RESULTS, TIME_RESYNC_MS,
 };
 use crate::time::Reading;
-use crate::wire::{Held, Stage, ToServer};
+use crate::wire::{self, Held, Stage, ToServer};
 
 /// Number of buffered results that triggers an immediate send.
 const FLUSH_ROWS: usize = 512;
@@ -43,7 +44,11 @@ impl Session {
             return;
         }
         let should_probe = silence_ms >= LONG_SILENCE_MS && self.clock.now(now).is_some();
-        if should_probe || self.clock.needs_sync(now) {
+        let max_age_ms = match self.is_dormant() {
+            true => DORMANT_TIME_RESYNC_MS,
+            false => TIME_RESYNC_MS,
+        };
+        if should_probe || self.clock.needs_sync(now, max_age_ms) {
             self.sync(now, entropy);
         }
         self.send_status();
@@ -64,15 +69,45 @@ impl Session {
         if !is_due && self.batches.unsent() < FLUSH_ROWS && !self.batches.must_resend() {
             return;
         }
-        self.drop_unaffordable_results();
+        if !self.is_window_full() {
+            self.drop_unaffordable_results();
+        }
         let counts = self.batches.counts();
         let is_busy = counts.queued + counts.running > 0;
         self.flush.done(now.mono, is_busy);
         let most = self
             .limits
             .map_or(MAX_FRAME_BYTES, |limits| limits.max_frame_bytes as usize);
-        while let Some(frame) = self.batches.unsent_frame(most) {
-            self.send(&ToServer::Results(frame));
+        let wanted = match self.window {
+            Some(_) => most.min(WINDOW_BYTES as usize),
+            None => most,
+        };
+        while !self.is_window_full()
+            && let Some(results) = self.batches.unsent_frame(wanted, most)
+        {
+            let frame = wire::encode(&ToServer::Results(results));
+            let probe = self
+                .window
+                .as_mut()
+                .and_then(|it| it.note_sent(frame.len()));
+            self.spend_on_results(frame.len() as u64);
+            self.actions.push_back(Action::Send(frame));
+            if let Some(number) = probe {
+                self.send(&ToServer::Probe(number));
+            }
+        }
+    }
+
+    fn is_window_full(&self) -> bool {
+        self.window.as_ref().is_some_and(Window::is_full)
+    }
+
+    pub(super) fn echoed(&mut self, now: Reading, number: u64) {
+        if self.is_window_full() {
+            self.flush.hurry(now.mono);
+        }
+        if let Some(window) = &mut self.window {
+            window.note_echo(number);
         }
     }
 
@@ -81,6 +116,9 @@ impl Session {
             return;
         }
         self.next_beat = now.mono.plus(BEAT_INTERVAL_MS);
+        if self.is_dormant() {
+            return;
+        }
         let is_alive = now.mono.since(self.alive_at) <= ALIVE_MS;
         let held: Vec<Held> = self.batches.held(|stage| match stage {
             Stage::Running => is_alive,

@@ -1,7 +1,7 @@
 //! Connection state and reconnect backoff.
 
 use super::types::{Action, Entropy, LinkStatus, StopReason};
-use crate::limits::RECONNECT_MS;
+use crate::limits::{DORMANT_RECONNECT_MS, RECONNECT_MS};
 use crate::time::Millis;
 
 #[derive(Debug)]
@@ -65,19 +65,29 @@ impl Link {
     }
 
     /// Schedules a reconnect. Exponential backoff with full jitter keeps a classroom of tabs from reconnecting at once.
-    pub(super) fn closed(&mut self, now: Millis, entropy: &mut dyn Entropy) {
+    pub(super) fn closed(&mut self, now: Millis, is_dormant: bool, entropy: &mut dyn Entropy) {
         let until = match self.state {
             State::Stopped(_) => return,
             State::Closing { retry_at } => retry_at,
             State::Opening | State::Greeting { .. } | State::Joined | State::Waiting { .. } => {
-                now.plus(self.delay(entropy))
+                now.plus(self.delay(is_dormant, entropy))
             }
         };
         self.state = State::Waiting { until };
     }
 
-    fn delay(&mut self, entropy: &mut dyn Entropy) -> u64 {
-        let (first, most) = RECONNECT_MS;
+    /// Ends the wait for a reconnect.
+    pub(super) const fn hurry(&mut self, now: Millis) {
+        if let State::Waiting { until } = &mut self.state {
+            *until = now;
+        }
+    }
+
+    fn delay(&mut self, is_dormant: bool, entropy: &mut dyn Entropy) -> u64 {
+        let (first, most) = match is_dormant {
+            true => (RECONNECT_MS.0, DORMANT_RECONNECT_MS),
+            false => RECONNECT_MS,
+        };
         let ceiling = most.min(first << self.failures.min(16));
         self.failures += 1;
         let [a, b, c, d, ..] = entropy.bytes16();

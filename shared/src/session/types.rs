@@ -128,6 +128,8 @@ pub enum Notice {
     Renewed,
     Briefing(Box<Briefing>),
     Pause(Option<AdminPause>),
+    /// An admin ends the session once its running attempts are done.
+    Draining,
     /// No job of this script will follow, so its idle executors are of no use.
     ScriptEnded(ScriptId),
     /// An envelope was rejected, or fetched content did not match its signed hash.

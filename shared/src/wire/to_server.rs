@@ -7,6 +7,7 @@ use super::briefing::BriefingRequest;
 use super::{AttemptRange, Held, ProtocolVersion};
 use crate::features::FeatureSet;
 use crate::ids::{AttemptId, JobId, Nonce, WorkerId, WorkerSecret};
+use crate::pause::PauseCause;
 use crate::wire::SignedLeaf;
 
 /// A message from a worker.
@@ -28,7 +29,7 @@ pub enum ToServer {
     /// `Credit`; 0 stops assignments.
     Credit { limit: u32 },
     /// Heartbeat that renews the leases of the listed attempts. Sent every 15 s, and when long attempts
-    /// start.
+    /// start, but not while the worker is dormant.
     Beat {
         /// All attempts held; running ones only if their executor's frame is alive.
         held: Vec<Held>,
@@ -53,6 +54,8 @@ pub enum ToServer {
     Update(ShardUpdate),
     /// Sent after the welcome, after a change, and every few seconds while jobs run.
     Brief(Box<BriefingRequest>),
+    /// The server responds with an `Echo` of this number, which tells the worker that its earlier frames have arrived.
+    Probe(u64),
 }
 
 /// The value of [`ShardUpdate::progress`] for a shard that is done.
@@ -90,6 +93,10 @@ pub struct WorkerStatus {
     pub features: FeatureSet,
     /// Bytes left of the daily data limit; `None` if there is no limit.
     pub data_left: Option<u64>,
+    /// The reason why the device has paused itself, if it has.
+    pub pause: Option<PauseCause>,
+    /// The worker is paused, by anyone, and holds no attempt. Both sides then send as little as they can.
+    pub is_dormant: bool,
 }
 
 /// First frame of a connection.

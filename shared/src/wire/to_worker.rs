@@ -37,6 +37,15 @@ pub enum ToWorker {
     Pause(Option<AdminPause>),
     /// A script submits no more jobs, so its idle executors can go.
     ScriptEnded(ScriptId),
+    /// The response to `Probe`.
+    Echo(u64),
+    /// An admin ends this session once its running attempts are done. The page only displays that.
+    Draining,
+}
+
+impl ToWorker {
+    /// A message without effect. A page sees no pings, and reconnects if it gets no message for long.
+    pub const KEEP_ALIVE: Self = Self::Disposed(Vec::new());
 }
 
 /// An admin's pause of a device, which stays a member but gets no work. It is independent of the volunteer's own pause.

@@ -6,7 +6,8 @@ use web_sys::Element;
 
 use super::device::{number, property};
 use super::dom::Dom;
-use crate::settings::{COUNT, NO_DATA, Settings};
+use super::format;
+use crate::settings::{COUNT, KB_PER_MB, Settings};
 
 /// The ids of the inputs, in the order of [`Settings::numbers`].
 const FIELDS: [&str; COUNT] = [
@@ -23,8 +24,7 @@ const FIELDS: [&str; COUNT] = [
 ];
 const THREADS: usize = 0;
 const DATA_CAP: usize = 7;
-/// The inputs that are empty for 0.
-const OPTIONAL: [&str; 2] = ["data-cap", "memory"];
+const MEMORY: usize = 9;
 /// The id of each slider, and of the element that shows its value.
 const SLIDER_OUTPUTS: [(&str, &str); 2] = [("threads", "threads-now"), ("duty", "duty-now")];
 const VALUE: &str = "value";
@@ -44,8 +44,16 @@ pub(super) fn show(dom: &Dom, settings: &Settings, slots: u16) {
         match kind(&field) {
             Kind::Check => put(&field, "checked", number > 0),
             Kind::Time => put(&field, VALUE_AS_NUMBER, f64::from(number) * MINUTE_MS),
-            Kind::Number if OPTIONAL.contains(&id) && number == 0 => put(&field, VALUE, ""),
-            Kind::Number if index == DATA_CAP && number == NO_DATA => put(&field, VALUE, 0),
+            Kind::Number if index == MEMORY && number == 0 => put(&field, VALUE, ""),
+            Kind::Number if index == DATA_CAP => {
+                put(
+                    &field,
+                    VALUE,
+                    settings
+                        .data_cap_kb
+                        .map_or_else(String::new, format::megabytes),
+                );
+            }
             Kind::Number if index == THREADS && number == 0 => put(&field, VALUE, slots),
             Kind::Number => put(&field, VALUE, number),
         }
@@ -60,19 +68,19 @@ pub(super) fn read(dom: &Dom, before: &Settings, slots: u16) -> Settings {
     numbers[THREADS] = before.threads_meant(numbers[THREADS], slots);
     let data_cap = dom.element(FIELDS[DATA_CAP]);
     Settings {
-        data_cap_mb: data_cap.and_then(|it| data_cap_in(&it, before.data_cap_mb)),
+        data_cap_kb: data_cap.and_then(|it| data_cap_in(&it, before.data_cap_kb)),
         ..Settings::of(numbers)
     }
 }
 
-/// Reads the data limit. Only an empty field lifts it: text that is no number leaves it as it was `before`.
+/// Reads the data limit, in kB. Only an empty field lifts it: text that is no number leaves it as it was `before`.
 fn data_cap_in(field: &Element, before: Option<u32>) -> Option<u32> {
     let validity = property(field, "validity");
     if validity.and_then(|it| property(&it, "badInput")) == Some(JsValue::TRUE) {
         return before;
     }
     let typed = number(field, VALUE_AS_NUMBER);
-    typed.map(|mb| (mb as u32).min(NO_DATA - 1))
+    typed.map(|mb| (mb * f64::from(KB_PER_MB)).round() as u32)
 }
 
 /// Shows the sliders' current values as text.

@@ -1,6 +1,7 @@
 //! Formatting of numbers, durations and sizes.
 
 use crate::page::language::{fill, tr};
+use crate::settings::KB_PER_MB;
 
 /// `1 h 05 min`, `5 min 07 s`, `7 s`.
 pub(super) fn duration(seconds: u64) -> String {
@@ -29,6 +30,12 @@ pub(super) fn bytes(bytes: u64) -> String {
     }
     let tenths = bytes / 100_000;
     fill(tr("{}.{} MB"), &[&grouped(tenths / 10), &(tenths % 10)])
+}
+
+/// A number of kB in MB, as a number field takes it: `200`, `0.5`.
+pub(super) fn megabytes(kb: u32) -> String {
+    let text = format!("{}.{:03}", kb / KB_PER_MB, kb % KB_PER_MB);
+    text.trim_end_matches('0').trim_end_matches('.').into()
 }
 
 /// Hex in groups of four, so that people can compare it.
@@ -63,6 +70,10 @@ mod tests {
 
     #[test]
     fn byte_counts_are_formatted_as_kb_or_mb() {
+        assert_eq!(
+            [0, 500, 1025, 200_000].map(megabytes),
+            ["0", "0.5", "1.025", "200"]
+        );
         assert_eq!(bytes(0), "0 kB");
         assert_eq!(bytes(1), "1 kB");
         assert_eq!(bytes(1_250_000), "1.2 MB");

@@ -22,7 +22,7 @@ use super::state::{Event, State};
 use super::{address, device, form};
 use crate::memory::MemoryBudget;
 use crate::messages::{FromRuntime, ToRuntime};
-use crate::page::persisted::{DEVICE_NAME, MEMORY_CEILING, PersistedState, SETTINGS};
+use crate::page::persisted::{DEVICE_NAME, MEMORY_CEILING, PersistedState, SETTINGS, WORKING_PAGE};
 use crate::page::storage::BrowserStorage;
 use crate::page::web_lock::WebLock;
 use crate::settings::Settings;
@@ -43,6 +43,8 @@ enum HostEvent {
     CeilingChanged,
     /// Another tab has changed the settings or the name.
     SettingsStored,
+    /// Another tab has started, or the working one has been closed.
+    WorkingPageChanged,
     AutoStartChanged,
     BackoffOver,
     /// The server has other pages than this one.
@@ -126,8 +128,8 @@ struct Host {
     is_working: bool,
     /// The last arguments of `set_gpu_state`.
     gpu_state: (bool, bool),
-    /// The traffic that was last persisted: the day, and its bytes.
-    traffic_today: (u32, u64),
+    /// The day in the latest status.
+    day: u32,
     /// The time until the next reconnect in the latest status; 0 if none is pending.
     wait_ms: u32,
 }
@@ -149,7 +151,7 @@ impl Host {
             web_lock: WebLock::default(),
             is_working: false,
             gpu_state: (false, false),
-            traffic_today: (0, 0),
+            day: 0,
             wait_ms: 0,
             runtime: None,
             has_booted: false,
@@ -202,6 +204,8 @@ impl Host {
     }
 
     fn handle(&mut self, host_event: HostEvent) {
+        // A suspended page misses `storage` events, so any event may be the first after another tab has started.
+        self.yield_to_other_tab();
         match host_event {
             HostEvent::Frame(port) => self.post_with_ports(&ToRuntime::Frame, &[port]),
             HostEvent::Runtime(message) => self.on_runtime_message(message),
@@ -217,13 +221,18 @@ impl Host {
                 self.persisted.retract_crash(self.page_id);
                 self.update_offer();
             }
+            HostEvent::WorkingPageChanged => {
+                if self.persisted.working_page().is_none() {
+                    self.state.apply(Event::OtherTabClosed);
+                }
+            }
             HostEvent::SettingsStored => self.reload_settings(),
             HostEvent::DeviceChanged => {
                 self.prepare_for_crash(self.crash_ceiling_mb);
                 self.state.apply(Event::Hidden(self.facts().is_hidden()));
                 self.notify(&ToRuntime::Device(self.facts()));
             }
-            HostEvent::AutoStartChanged => self.auto_start_changed(),
+            HostEvent::AutoStartChanged => self.require_consent(),
             HostEvent::BackoffOver => self.end_backoff(),
             HostEvent::Upgraded => self.finish_for_upgrade(),
             HostEvent::StartPressed => self.join(self.join_request()),
@@ -234,6 +243,7 @@ impl Host {
             HostEvent::StopPressed => self.send_from_button(&ToRuntime::StopRunning),
             HostEvent::FinishPressed => {
                 self.clear_auto_start();
+                self.persisted.save_pause(None);
                 self.send_from_button(&ToRuntime::Finish);
             }
             HostEvent::JobPressed(name, job) if name == dom::REFUSE => {
@@ -258,6 +268,7 @@ impl Host {
             HostEvent::Entry(body) => self.on_entry_response(body.as_deref()),
             HostEvent::Closing => {
                 self.is_working = false;
+                self.persisted.release_work(self.page_id);
                 self.prepare_for_crash(None);
                 self.notify(&ToRuntime::Leave);
             }
@@ -348,6 +359,7 @@ impl Host {
             match key.as_deref() {
                 Some(MEMORY_CEILING) => emit(HostEvent::CeilingChanged),
                 Some(SETTINGS | DEVICE_NAME) => emit(HostEvent::SettingsStored),
+                Some(WORKING_PAGE) => emit(HostEvent::WorkingPageChanged),
                 _ => {}
             }
         });

@@ -1,8 +1,8 @@
-//! State that persists between visits: worker id and secret, session token, signing key, settings and today's traffic,
-//! and for each tab the invite and a pause.
+//! State that persists between visits: worker id and secret, session token, signing key, settings and a pause, and for each tab
+//! the invite. `pages/traffic-store.js` keeps today's traffic.
 //!
-//! There are two stores, the tab's and the device's. A second tab is a separate worker, so it must not overwrite the
-//! session that the first tab will resume.
+//! There are two stores, the tab's and the device's. The server gives a tab an id of its own if the device's is still connected,
+//! as it may be in a suspended tab. That must not overwrite the device's session.
 
 use shared::caption::DeviceName;
 use shared::ids::{Nonce, WorkerId, WorkerSecret};
@@ -20,7 +20,8 @@ const INVITE: &str = "cluster_worker_invite";
 /// has accepted or rejected the invite.
 const UNTRIED_INVITE: &str = "cluster_untried_invite";
 pub(super) const SETTINGS: &str = "cluster_worker_settings";
-const TRAFFIC: &str = "cluster_worker_traffic";
+/// The local storage key for the id of the page that works for the device.
+pub(super) const WORKING_PAGE: &str = "cluster_working_page";
 const PAUSE: &str = "cluster_worker_pause";
 pub(super) const DEVICE_NAME: &str = "cluster_device_name";
 pub(super) const MEMORY_CEILING: &str = "cluster_memory_ceiling";
@@ -153,9 +154,9 @@ impl<S: KeyValueStore> PersistedState<S> {
         self.device.set(MEMORY_CEILING, "");
     }
 
-    /// Returns this tab's manual pause: its end in milliseconds since 1970, or `Some(None)` if it is indefinite.
+    /// Returns the device's manual pause: its end in milliseconds since 1970, or `Some(None)` if it is indefinite.
     pub(super) fn pause(&self) -> Option<Option<u64>> {
-        let kept = self.tab.get(PAUSE).filter(|kept| !kept.is_empty())?;
+        let kept = self.device.get(PAUSE).filter(|kept| !kept.is_empty())?;
         Some(kept.parse().ok())
     }
 
@@ -165,32 +166,22 @@ impl<S: KeyValueStore> PersistedState<S> {
             Some(None) => "for good".into(),
             Some(Some(until)) => until.to_string(),
         };
-        self.tab.set(PAUSE, &text);
         self.device.set(PAUSE, &text);
     }
 
-    /// Gives a new tab the device's latest pause, so that a restart of the browser does not end it.
-    pub(super) fn adopt_device_pause(&self) {
-        if let (None, Some(pause)) = (self.tab.get(PAUSE), self.device.get(PAUSE)) {
-            self.tab.set(PAUSE, &pause);
+    /// Makes `page` the one that works for the device. The latest claim wins, so a page that has crashed holds nothing.
+    pub(super) fn claim_work(&self, page: Nonce) {
+        self.device.set(WORKING_PAGE, &page.to_string());
+    }
+
+    pub(super) fn release_work(&self, page: Nonce) {
+        if self.working_page() == Some(page) {
+            self.device.set(WORKING_PAGE, "");
         }
     }
 
-    /// Returns the last day on which the device transferred data, and its bytes.
-    pub(super) fn traffic(&self) -> Option<(u32, u64)> {
-        let kept = self.device.get(TRAFFIC)?;
-        let (day, bytes) = kept.split_once(' ')?;
-        Some((day.parse().ok()?, bytes.parse().ok()?))
-    }
-
-    /// Stores the total of all tabs for `day`, unless another tab has stored a higher one.
-    pub(super) fn save_traffic(&self, day: u32, bytes: u64) {
-        if self
-            .traffic()
-            .is_none_or(|kept| kept.0 != day || kept.1 < bytes)
-        {
-            self.device.set(TRAFFIC, &format!("{day} {bytes}"));
-        }
+    pub(super) fn working_page(&self) -> Option<Nonce> {
+        self.device.get(WORKING_PAGE)?.parse().ok()
     }
 
     /// Returns the stored worker id, or creates one from `random`.
@@ -256,6 +247,13 @@ impl<S: KeyValueStore> PersistedState<S> {
     /// tried before that invite.
     pub(super) fn mark_invite_tried(&self) {
         self.tab.set(UNTRIED_INVITE, "");
+    }
+
+    /// Whether this tab's invite was opened after the tab last joined.
+    pub(super) fn has_untried_invite(&self) -> bool {
+        self.tab
+            .get(UNTRIED_INVITE)
+            .is_some_and(|it| !it.is_empty())
     }
 
     fn has_new_invite_for(&self, token: &str) -> bool {
@@ -362,7 +360,9 @@ mod tests {
                 Some(Credential::Invite(new.clone()))
             );
             assert_eq!(tab.fallback(&worker), session(&old_token));
+            assert!(tab.has_untried_invite());
             tab.mark_invite_tried();
+            assert!(!tab.has_untried_invite());
             assert_eq!(tab.credential(&worker), session(&old_token));
             assert_eq!(tab.fallback(&worker), Some(Credential::Invite(new)));
         }
@@ -407,7 +407,7 @@ mod tests {
     }
 
     #[test]
-    fn settings_belong_to_the_device_and_a_pause_to_the_tab() {
+    fn settings_and_a_pause_belong_to_the_device() {
         let device = Memory::default();
         let tab = tab_of(&device);
         let settings = Settings::parse("3 50");
@@ -415,10 +415,8 @@ mod tests {
         assert_eq!(tab_of(&device).settings(), settings);
         for pause in [Some(None), Some(Some(5)), None] {
             tab.save_pause(pause);
-            assert_eq!(tab.pause(), pause);
+            assert_eq!(tab_of(&device).pause(), pause);
         }
-        tab.save_pause(Some(None));
-        assert_eq!(tab_of(&device).pause(), None);
     }
 
     #[test]
@@ -457,14 +455,15 @@ mod tests {
     }
 
     #[test]
-    fn highest_total_of_a_day_is_kept() {
-        let device = Memory::default();
-        for (total, kept) in [((7, 11), (7, 11)), ((7, 6), (7, 11)), ((8, 1), (8, 1))] {
-            tab_of(&device).save_traffic(total.0, total.1);
-            assert_eq!(tab_of(&device).traffic(), Some(kept));
-        }
-        device.set(TRAFFIC, "nonsense");
-        assert_eq!(tab_of(&device).traffic(), None);
+    fn latest_page_works_until_it_releases_its_claim() {
+        let tab = tab_of(&Memory::default());
+        let [first, second] = [1, 2].map(|byte| Nonce::from_bytes([byte; 16]));
+        tab.claim_work(first);
+        tab.claim_work(second);
+        tab.release_work(first);
+        assert_eq!(tab.working_page(), Some(second));
+        tab.release_work(second);
+        assert_eq!(tab.working_page(), None);
     }
 
     #[test]

@@ -54,6 +54,10 @@ pub(super) enum Event {
     Started,
     /// The volunteer pressed Leave.
     LeaveAsked,
+    /// Another tab has started, so this one leaves.
+    Displaced,
+    /// The tab that was working has been closed.
+    OtherTabClosed,
     Runtime(FromRuntime),
     /// The value of `navigator.onLine`.
     Online(bool),
@@ -95,6 +99,10 @@ pub(super) struct State {
     is_upgraded: bool,
     is_started: bool,
     is_leaving: bool,
+    is_displaced: bool,
+    /// The tab that has displaced this one is closed.
+    is_needed_again: bool,
+    is_draining: bool,
     worker: Option<WorkerId>,
     has_joined: bool,
     is_offline: bool,
@@ -148,6 +156,8 @@ impl State {
             Event::Upgraded => self.is_upgraded = true,
             Event::Started => self.is_started = true,
             Event::LeaveAsked => self.is_leaving = true,
+            Event::Displaced => (self.is_leaving, self.is_displaced) = (true, true),
+            Event::OtherTabClosed => self.is_needed_again = self.is_displaced,
             Event::Runtime(message) => self.on_runtime_message(message),
             Event::Online(is_online) => self.is_offline = !is_online,
             Event::EntryChecked {
@@ -190,7 +200,7 @@ impl State {
 
     /// Whether time alone ends the current pause.
     pub(super) fn resumes_by_the_clock(&self) -> bool {
-        use crate::rules::PauseCause::{DataCap, Hours};
+        use shared::pause::PauseCause::{DataCap, Hours};
         self.pause()
             .is_some_and(|it| it.ends_in_s.is_some() || matches!(it.cause, Hours | DataCap))
     }
@@ -201,7 +211,8 @@ impl State {
 
     /// Whether the page has stopped, and a reload would let it go on.
     pub(super) fn needs_reload(&self) -> bool {
-        (self.is_upgraded && self.mode() == Mode::Left)
+        self.is_needed_again
+            || (self.is_upgraded && !self.is_displaced && self.mode() == Mode::Left)
             || auto_start::is_transient(self.blocked_reason.as_ref(), self.bye())
     }
 
@@ -220,6 +231,8 @@ impl State {
             }
             FromRuntime::Joined { worker, .. } => {
                 self.has_joined = true;
+                // The server repeats a drain after each welcome.
+                self.is_draining = false;
                 self.worker = Some(worker);
                 // The last status predates the join, and would be shown as a lost connection.
                 if let Some(status) = &mut self.status {
@@ -243,6 +256,7 @@ impl State {
                 self.record.totals.catch_up(record.totals);
             }
             FromRuntime::AdminPause(pause) => self.admin_pause = pause,
+            FromRuntime::Draining => self.is_draining = true,
             FromRuntime::Source { job, texts } => self.source = Some(Source::new(job, texts)),
         }
     }
@@ -304,7 +318,7 @@ impl State {
             }
             LinkView::Connecting | LinkView::Waiting { .. } => Mode::Connecting,
             LinkView::Joined if !status.is_time_known => Mode::Checking,
-            LinkView::Joined if status.is_finishing => Mode::Finishing,
+            LinkView::Joined if status.is_finishing || self.is_draining => Mode::Finishing,
             LinkView::Joined if status.pause.is_some() || self.admin_pause.is_some() => {
                 Mode::Paused
             }

@@ -2,12 +2,12 @@
 
 use shared::cores::{CoreLimit, CoreUse};
 use shared::handicap::Handicap;
+use shared::pause::PauseCause;
 use shared::wire::{ByeReason, RejectionReason};
 
-use super::leaks;
+use super::{format, leaks};
 use crate::page::blocked::BlockedReason;
 use crate::page::language::{fill, tr};
-use crate::rules::PauseCause;
 
 pub(super) fn blocked_headline(blocked_reason: &BlockedReason) -> &'static str {
     match blocked_reason {
@@ -211,8 +211,8 @@ pub(super) fn no_jit(handicap: Handicap) -> &'static str {
     }
 }
 
-pub(super) fn data_use(limit_mb: Option<u32>) -> String {
-    match limit_mb {
+pub(super) fn data_use(limit_kb: Option<u32>) -> String {
+    match limit_kb.map(format::megabytes) {
         Some(limit) => fill(
             tr("Work stops at {} MB a day, which you can change under Settings."),
             &[&limit],
@@ -254,7 +254,7 @@ pub(super) const fn needs_invite(reason: &ByeReason) -> bool {
 pub(super) const BANNED: &str = "banned";
 const ABSENT: &str = "expired_session";
 /// The reason code for a session that an operator has ended.
-const ENDED: &str = "ended_session";
+pub(super) const ENDED: &str = "ended_session";
 /// The reason code for a session that the server no longer knows.
 pub(super) const SESSION_OVER: &str = "unknown_session";
 

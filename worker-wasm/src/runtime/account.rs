@@ -10,14 +10,14 @@ const FRAME_HEADER_BYTES: usize = 14;
 extern "C" {
     #[wasm_bindgen(js_name = setDataLimit)]
     fn set_data_limit(day: u32, bytes: f64);
-    #[wasm_bindgen(js_name = restoreData)]
-    fn restore_data(bytes: f64);
+    #[wasm_bindgen(js_name = chargeConnection)]
+    pub(super) fn charge_connection();
     #[wasm_bindgen(js_name = chargeData)]
     fn charge_data(bytes: usize);
     #[wasm_bindgen(js_name = dataUsed)]
     fn data_used() -> f64;
-    #[wasm_bindgen(js_name = dataShare)]
-    fn data_share() -> f64;
+    #[wasm_bindgen(js_name = dataLeft)]
+    fn data_left() -> f64;
 }
 
 /// Sets the limit in bytes. A change of `day` resets the count.
@@ -25,23 +25,18 @@ pub(super) fn set_limit(day: u32, bytes: Option<u64>) {
     set_data_limit(day, bytes.map_or(f64::INFINITY, |it| it as f64));
 }
 
-/// Adds the bytes that the device had used today when this runtime started.
-pub(super) fn restore(bytes: u64) {
-    restore_data(bytes as f64);
-}
-
 pub(super) fn charge_frame(frame: &[u8]) {
     charge_data(frame.len() + FRAME_HEADER_BYTES);
 }
 
-/// The bytes that all tabs have used today.
+/// The bytes that the device has used today.
 pub(super) fn used() -> u64 {
     data_used() as u64
 }
 
-/// The bytes that this tab may still send in frames; `None` without a limit.
-pub(super) fn share() -> Option<u64> {
-    let bytes = data_share();
+/// The bytes that are neither used nor reserved; `None` without a limit.
+pub(super) fn left() -> Option<u64> {
+    let bytes = data_left();
     bytes.is_finite().then_some(bytes as u64)
 }
 

@@ -36,11 +36,12 @@ pub(super) struct Script {
 
 impl Briefings {
     /// Returns the request to send now, if one is due. It adds the jobs that ran here earlier to the running ones in
-    /// `request`. A worker without either sends only changes.
+    /// `request`. A worker without either sends only changes, and so does a dormant one.
     pub(super) fn next_request(
         &mut self,
         now: Millis,
         mut request: BriefingRequest,
+        is_dormant: bool,
     ) -> Option<BriefingRequest> {
         if !request.jobs.is_empty() {
             self.busy_at = now;
@@ -53,10 +54,11 @@ impl Briefings {
                 None => NEW_SCRIPT_MS,
             };
             (&sent.name, sent.cores) != (&request.name, request.cores)
-                || request
-                    .jobs
-                    .iter()
-                    .any(|it| now.since(*at) >= interval(*it))
+                || (!is_dormant
+                    && request
+                        .jobs
+                        .iter()
+                        .any(|it| now.since(*at) >= interval(*it)))
         });
         is_due.then(|| self.sent.insert((now, request)).1.clone())
     }
@@ -144,7 +146,7 @@ mod tests {
             jobs: running.into(),
             ..BriefingRequest::default()
         };
-        Some(briefings.next_request(Millis(ms), request)?.jobs)
+        Some(briefings.next_request(Millis(ms), request, false)?.jobs)
     }
 
     fn answer(briefings: &mut Briefings, unfinished: &[JobId]) {

@@ -42,6 +42,8 @@ extern "C" {
     fn snapshot_put(key: &str, parts: &Array);
 
     /// In `pages/downloads.js`.
+    #[wasm_bindgen(js_name = setDormant)]
+    pub(super) fn suspend_downloads(is_dormant: bool);
     #[wasm_bindgen(js_name = nativeDigest)]
     fn native_digest(blob_or_buffer: &JsValue) -> Promise;
     #[wasm_bindgen(js_name = fetchText)]

@@ -95,6 +95,7 @@ struct Runtime {
     turns: Turns<Blob>,
     device: DeviceFacts,
     governor: Governor,
+    is_paused_by_admin: bool,
     contention: Contention,
     /// Days since 1970, in local time.
     day: u32,
@@ -107,7 +108,7 @@ struct Runtime {
     restored: Vec<(AttemptId, ArrayBuffer)>,
     features: FeatureSet,
     gpu: Gpu,
-    /// The day and the limit in MB that last prevented a transfer.
+    /// The day and the limit in kB that last prevented a transfer.
     binding_limit: Option<(u32, u32)>,
     /// Recent file lists.
     file_lists: Vec<u128>,
@@ -152,6 +153,7 @@ impl Runtime {
             turns: Turns::new(),
             device: DeviceFacts::default(),
             governor: Governor::new(),
+            is_paused_by_admin: false,
             contention: Contention::default(),
             day: 0,
             to_upload: IndexMap::new(),

@@ -3,10 +3,11 @@
 //! Pure: the driver calls [`Governor::next_action`] after every change, and at least every second. The pause rules are
 //! in `rules`.
 
+use shared::pause::PauseCause;
 use shared::time::{Reading, UnixMillis};
 
 use crate::messages::PauseView;
-use crate::rules::{Conditions, PauseCause, Rules};
+use crate::rules::{Conditions, Rules};
 use crate::settings::Settings;
 
 /// Running shards are stopped this long after a rule has paused the worker, since nobody may be there to stop them.

@@ -2,23 +2,24 @@
 
 use std::net::IpAddr;
 
-/// The daily limit if the volunteer has set none, and the same with Save-Data, in MB.
-const DEFAULT_LIMIT_MB: u32 = 200;
-const SAVE_DATA_LIMIT_MB: u32 = 50;
+/// The daily limit if the volunteer has set none, and the same with Save-Data, in kB.
+const DEFAULT_LIMIT_KB: u32 = 200_000;
+const SAVE_DATA_LIMIT_KB: u32 = 50_000;
 
-pub(super) const MB: u64 = 1_000_000;
+pub(super) const KB: u64 = 1000;
+const MB: u64 = 1000 * KB;
 
-/// The daily data limit in MB; `None` for none. `own_mb` is the volunteer's.
-pub(crate) const fn daily_limit_mb(
-    own_mb: Option<u32>,
+/// The daily data limit in kB; `None` for none. `own_kb` is the volunteer's.
+pub(crate) const fn daily_limit_kb(
+    own_kb: Option<u32>,
     saves_data: bool,
     is_unmetered: bool,
 ) -> Option<u32> {
-    match (own_mb, saves_data, is_unmetered) {
-        (Some(_), _, _) => own_mb,
-        (None, true, _) => Some(SAVE_DATA_LIMIT_MB),
+    match (own_kb, saves_data, is_unmetered) {
+        (Some(_), _, _) => own_kb,
+        (None, true, _) => Some(SAVE_DATA_LIMIT_KB),
         (None, false, true) => None,
-        (None, false, false) => Some(DEFAULT_LIMIT_MB),
+        (None, false, false) => Some(DEFAULT_LIMIT_KB),
     }
 }
 
@@ -34,8 +35,8 @@ pub(crate) fn is_local_host(host: &str) -> bool {
 }
 
 /// The bytes left of a limit, rounded up to whole MB so that the status rarely changes; 0 only once it is reached.
-pub(super) const fn reported_left(limit_mb: u32, used: u64) -> u64 {
-    (limit_mb as u64 * MB)
+pub(super) const fn reported_left(limit_kb: u32, used: u64) -> u64 {
+    (limit_kb as u64 * KB)
         .saturating_sub(used)
         .next_multiple_of(MB)
 }
@@ -46,16 +47,16 @@ mod tests {
 
     #[test]
     fn only_the_default_limit_is_lifted_on_an_unmetered_connection() {
-        assert_eq!(daily_limit_mb(None, false, false), Some(200));
-        assert_eq!(daily_limit_mb(None, false, true), None);
-        assert_eq!(daily_limit_mb(None, true, true), Some(50));
-        assert_eq!(daily_limit_mb(Some(7), true, true), Some(7));
-        assert_eq!(daily_limit_mb(Some(0), false, true), Some(0));
+        assert_eq!(daily_limit_kb(None, false, false), Some(200_000));
+        assert_eq!(daily_limit_kb(None, false, true), None);
+        assert_eq!(daily_limit_kb(None, true, true), Some(50_000));
+        assert_eq!(daily_limit_kb(Some(7), true, true), Some(7));
+        assert_eq!(daily_limit_kb(Some(0), false, true), Some(0));
     }
 
     #[test]
     fn reported_allowance_is_zero_only_at_the_limit() {
-        let left = [0, 11_999_999, 12_000_000].map(|used| reported_left(12, used));
+        let left = [0, 11_999_999, 12_000_000].map(|used| reported_left(12_000, used));
         assert_eq!(left, [12_000_000, 1_000_000, 0]);
     }
 

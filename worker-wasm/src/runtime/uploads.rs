@@ -1,4 +1,4 @@
-//! Results whose large parts are being uploaded as files (`pages/uploads.js`). Their attempts count as running.
+//! Results whose large parts are being uploaded as files (`pages/result-uploads.js`). Their attempts count as running.
 
 use std::rc::Rc;
 
@@ -143,6 +143,10 @@ impl Uploads {
         {
             upload.abort.abort();
         }
+    }
+
+    pub(super) fn count(&self) -> usize {
+        self.0.len()
     }
 
     pub(super) fn is_full(&self) -> bool {

@@ -8,6 +8,7 @@ use sdk::views::{AwayView, RefusalView, WorkerView};
 use sdk::{CallError, WorkerAction};
 use shared::caption::DeviceName;
 use shared::ids::WorkerId;
+use shared::pause::PauseCause;
 
 use crate::connection::settings::ServerArgs;
 use crate::listing::{self, ListArgs};
@@ -18,7 +19,7 @@ use crate::terminal::output;
 pub(crate) struct WorkersArgs {
     #[command(flatten)]
     list: ListArgs,
-    /// Also list the members that are away, and the browsers that were refused in the last seven days
+    /// Also list the devices that are away or dismissed, and the browsers that were refused in the last seven days
     #[arg(long)]
     all: bool,
 }
@@ -65,7 +66,10 @@ pub(super) fn list(WorkersArgs { all, list: args }: &WorkersArgs) -> Result<(), 
     if args.is_json() {
         return Ok(());
     }
-    listing::print_rows(&list.parsed.away, away_columns);
+    listing::print_rows(&list.parsed.away, |it| absent_columns(it, "away since"));
+    listing::print_rows(&list.parsed.dismissed, |it| {
+        absent_columns(it, "dismissed, last seen")
+    });
     listing::print_rows(&list.parsed.refusals, refusal_columns);
     for device in &list.parsed.banned {
         let parts = [
@@ -87,6 +91,14 @@ pub(super) fn list(WorkersArgs { all, list: args }: &WorkersArgs) -> Result<(), 
 
 fn columns(row: &WorkerView) -> Vec<String> {
     let is_limited = row.data_limit_reached;
+    // A pause for the data limit has a word and a note of its own.
+    let condition = WorkerCondition {
+        own_pause: row
+            .condition
+            .own_pause
+            .filter(|it| *it != PauseCause::DataCap),
+        ..row.condition.clone()
+    };
     let state = match row.state {
         WorkerActivity::Idle if is_limited => "limited",
         WorkerActivity::Idle => "idle",
@@ -107,7 +119,7 @@ fn columns(row: &WorkerView) -> Vec<String> {
         }),
         row.browser.clone(),
         (!row.languages.is_empty()).then(|| row.languages.join(",")),
-        pause_note(&row.condition),
+        pause_note(&condition),
         row.unused_cores.as_ref().map(|it| {
             let advice = output::one_line(&it.advice);
             format!("{} unused: {advice}", output::counted(it.count, "core"))
@@ -118,14 +130,14 @@ fn columns(row: &WorkerView) -> Vec<String> {
         handicaps.map(|it| Some(output::one_line(&format!("{}; {}", it.problem, it.remedy))));
     vec![
         row.worker_id.to_string(),
-        row.condition.word().unwrap_or(state).into(),
+        condition.word().unwrap_or(state).into(),
         format!("{} slots", row.max_slots),
         format!("{} held", row.in_flight_count),
         joined(notes.into_iter().chain(handicaps)),
     ]
 }
 
-fn away_columns(device: &AwayView) -> Vec<String> {
+fn absent_columns(device: &AwayView, label: &str) -> Vec<String> {
     let notes = [
         device
             .condition
@@ -136,7 +148,7 @@ fn away_columns(device: &AwayView) -> Vec<String> {
         device.browser.clone(),
         pause_note(&device.condition),
     ];
-    let since = format!("away since {}", device.last_seen_at);
+    let since = format!("{label} {}", device.last_seen_at);
     vec![device.worker_id.to_string(), since, joined(notes)]
 }
 
@@ -159,11 +171,9 @@ fn joined(notes: impl IntoIterator<Item = Option<String>>) -> String {
 }
 
 fn pause_note(condition: &WorkerCondition) -> Option<String> {
-    let admin = condition
-        .paused_by
-        .as_ref()
-        .map_or("the operator", |it| it.as_str());
-    condition.paused.then(|| format!("paused by {admin}"))
+    condition
+        .pause_description()
+        .map(|it| format!("paused {it}"))
 }
 
 fn outvoted(jobs: u32) -> Option<String> {
@@ -194,7 +204,7 @@ pub(super) fn control(args: &WorkerArgs, action: WorkerAction) -> Result<(), Fai
 fn explained(error: CallError) -> Failure {
     let hint = match &error {
         CallError::Rejected { text, .. } if text == "Worker not found." => {
-            " `cluster workers` lists those that are connected"
+            " `cluster workers --all` lists them"
         }
         CallError::Rejected { .. }
         | CallError::InvalidResponse { .. }

@@ -844,7 +844,7 @@ fn workers_are_listed_and_controlled_by_id() {
         "",
     );
     let gone = with_server(&server, &["ban", "nobody"]);
-    let hint = "Worker not found. `cluster workers` lists those that are connected\n";
+    let hint = "Worker not found. `cluster workers --all` lists them\n";
     assert_output(&gone, 1, "", hint);
     let requests = server.requests();
     let drain = "POST /api/workers/worker-ab12cd/drain";

@@ -239,7 +239,7 @@ impl Server {
         }
         let event = match message {
             ToServer::Hello(_) => unreachable!("handled above"),
-            ToServer::Status(_) | ToServer::Update(_) | ToServer::Brief(_) => {
+            ToServer::Status(_) | ToServer::Update(_) | ToServer::Brief(_) | ToServer::Probe(_) => {
                 unreachable!("these workers have no executors")
             }
             ToServer::Sync { challenge } => {

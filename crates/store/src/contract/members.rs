@@ -53,6 +53,10 @@ pub(crate) async fn device_is_listed_with_its_last_visit_until_its_membership_en
         .unwrap();
     store.revoke_tokens(named(4), generation).await.unwrap();
     assert_eq!(listed(store, DeviceScope::Members).await, [visit(1)]);
+    assert_eq!(
+        listed(store, DeviceScope::Dismissed).await,
+        [4, 3].map(visit)
+    );
     let rejoined = Visit {
         generation,
         ..visit(4)

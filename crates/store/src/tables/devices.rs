@@ -88,6 +88,7 @@ impl<S: SqlStore> DeviceStore for S {
     fn list_devices(&self, scope: DeviceScope, limit: usize) -> StoreFuture<Vec<ListedDevice>> {
         let condition = match scope {
             DeviceScope::Members => IS_MEMBER,
+            DeviceScope::Dismissed => &format!("w.banned_ms IS NULL AND NOT ({IS_MEMBER})"),
             DeviceScope::Paused => "d.paused_by IS NOT NULL",
         };
         let sql = format!(

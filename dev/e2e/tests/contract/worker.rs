@@ -90,6 +90,8 @@ impl Worker {
             | ToWorker::Briefing(_)
             | ToWorker::Pause(_)
             | ToWorker::ScriptEnded(_)
+            | ToWorker::Echo(_)
+            | ToWorker::Draining
             | ToWorker::Renewed(_)) => bail!("{other:?} instead of a welcome"),
         }
         let (commands, received) = mpsc::channel(4);

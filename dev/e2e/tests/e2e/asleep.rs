@@ -85,9 +85,10 @@ async fn joined_tab_holds_a_web_lock_against_freezing() -> Result<()> {
     assert_eq!(first.page().evaluate(LOCKS).await?, 0);
     first.start().await?;
     second.start().await?;
-    assert_eq!(first.page().evaluate(LOCKS).await?, 2, "each has its own");
-    first.page().click("#leave").await?;
     first.wait_for_state(&["left"], LIMIT).await?;
-    assert_eq!(second.page().evaluate(LOCKS).await?, 1);
+    assert_eq!(first.page().evaluate(LOCKS).await?, 1, "only one tab works");
+    second.page().click("#leave").await?;
+    second.wait_for_state(&["left"], LIMIT).await?;
+    assert_eq!(first.page().evaluate(LOCKS).await?, 0);
     cluster.close().await
 }

@@ -143,13 +143,12 @@ async fn gpu_needs_opt_in_from_job_and_volunteer() -> Result<()> {
     )?;
     assert_eq!(value_of(&api, &unasked).await?, json!([false, []]));
 
-    // A second tab remembers the choice, and takes over when the first leaves.
+    // A second tab remembers the choice, and takes over from the first.
     let second = WorkerTab::open_beside(&net.browser, &tab, &net.invite).await?;
     second.start().await?;
-    wait_for_note(second.page(), "Another tab").await?;
-    wait_for_offers(&api, 1).await?;
     tab.close().await?;
     wait_for_note(second.page(), "Offered").await?;
+    wait_for_offers(&api, 1).await?;
     second.page().click("#settings summary").await?;
     second.page().click("#gpu").await?;
     wait_for_offers(&api, 0).await?;

@@ -388,6 +388,7 @@ impl Tab<'_> {
                 | ToServer::Arithmetic(_)
                 | ToServer::Update(_)
                 | ToServer::Brief(_)
+                | ToServer::Probe(_)
                 | ToServer::Status(_) => {}
                 message @ (ToServer::Hello(_)
                 | ToServer::Tickets(_)

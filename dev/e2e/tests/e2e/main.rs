@@ -89,6 +89,7 @@ mod sharing;
 mod spinning;
 mod sweeps;
 mod tables;
+mod tabs;
 mod timeline;
 mod translated;
 mod trunk;

@@ -76,36 +76,14 @@ async fn worker_page_works_without_web_storage() -> Result<()> {
     cluster.close().await
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn two_tabs_have_distinct_stable_worker_ids() -> Result<()> {
-    let cluster = Cluster::start().await?;
-    let invite = cluster.api().invite_url()?;
-    let first = WorkerTab::join(&cluster.browser, &invite).await?;
-    let name = ids(&cluster.api().joined(1, LIMIT).await?)?;
-    let second = WorkerTab::open_beside(&cluster.browser, &first, &invite).await?;
-    second.start().await?;
-    let mut both = ids(&cluster.api().joined(2, LIMIT).await?)?;
-    both.sort();
-    assert!(both.contains(&name[0]) && both[0] != both[1], "{both:?}");
-    for tab in [&first, &second] {
-        tab.page().reload().await?;
-        tab.wait_for_start().await?;
-        tab.start().await?;
-    }
-    works(&cluster).await?;
-    let mut again = ids(&cluster.api().joined(2, LIMIT).await?)?;
-    again.sort();
-    assert_eq!(again, both, "a reload keeps the name");
-    cluster.close().await
-}
-
-/// A single-use invite admits one worker identity, which a duplicated tab takes over.
+/// A single-use invite admits one worker identity, which a duplicated tab takes over if the first does not leave.
 #[tokio::test(flavor = "multi_thread")]
 async fn duplicated_tab_takes_over_when_invite_is_used_up() -> Result<()> {
     let cluster = Cluster::start().await?;
     let options = json!({"maxUses": 1});
     let invite = cluster.api().post("/api/invites/worker", &options)?.body;
     let first = WorkerTab::join(&cluster.browser, text(&invite, "inviteUrl")?).await?;
+    first.overlook_other_tabs().await?;
     let kept = first.page().evaluate("({...sessionStorage})").await?;
     let copy = cluster
         .browser

@@ -4,14 +4,18 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use anyhow::Result;
+use anyhow::{Context, Result};
 use serde_json::{Value, json};
+use shared::rng::{ShardRandom, shard_state};
 use testkit::WorkerTab;
+use testkit::page::LIMIT;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::Mutex;
 
 use crate::cluster::{Cluster, JOB_LIMIT, text};
 use crate::filter::SOCKET;
+use crate::volunteers::set;
 
 const MB: u64 = 1_000_000;
 
@@ -19,8 +23,11 @@ const MB: u64 = 1_000_000;
 struct Link {
     /// A connection is closed once it has carried this many bytes in one direction; 0 for never.
     break_bytes: u64,
-    /// The rate towards the server, in bytes a second; 0 for no limit.
+    /// The rates towards the server and from it, in bytes a second; 0 for no limit.
     uplink_rate: u64,
+    downlink_rate: u64,
+    /// Held for each chunk that has a rate, so that connections share it. A test holds it to stop the link.
+    wire: Mutex<()>,
     carried: AtomicU64,
     sockets: AtomicU64,
 }
@@ -41,7 +48,7 @@ impl Link {
                         (near.split(), far.split());
                     tokio::select! {
                         ended = link.carry(from_tab, to_server, link.uplink_rate) => ended,
-                        ended = link.carry(from_server, to_tab, 0) => ended,
+                        ended = link.carry(from_server, to_tab, link.downlink_rate) => ended,
                     }
                 });
             }
@@ -70,10 +77,11 @@ impl Link {
             }
             let is_socket = buffer[..read].starts_with(SOCKET.as_bytes());
             self.sockets.fetch_add(is_socket.into(), Ordering::Relaxed);
-            self.carried.fetch_add(read as u64, Ordering::Relaxed);
             if let Some(ms) = (1000 * read as u64).checked_div(rate) {
+                let _wire = self.wire.lock().await;
                 tokio::time::sleep(Duration::from_millis(ms)).await;
             }
+            self.carried.fetch_add(read as u64, Ordering::Relaxed);
             to.write_all(&buffer[..read]).await?;
         }
     }
@@ -127,9 +135,7 @@ async fn device_stays_connected_while_its_result_takes_several_heartbeats() -> R
 async fn results_in_frames_stay_within_the_data_limit() -> Result<()> {
     let cluster = Cluster::start().await?;
     let (link, tab) = Link::default().join(&cluster).await?;
-    let set_limit = "{ const field = document.querySelector('#data-cap'); field.value = 5; \
-                     field.dispatchEvent(new Event('change', { bubbles: true })) }";
-    tab.page().evaluate(set_limit).await?;
+    set(tab.page(), "data-cap", "5").await?;
     let numbers = json!(Vec::from_iter(0..100));
     let dataset = cluster.api().post("/api/datasets?format=json", &numbers)?;
     let items = &dataset.body["dataset"];
@@ -138,5 +144,113 @@ async fn results_in_frames_stay_within_the_data_limit() -> Result<()> {
     crate::sessions::waiting_reason(&cluster.api(), &job, "data").await?;
     let carried = link.carried.load(Ordering::Relaxed);
     assert!((4 * MB..=6 * MB).contains(&carried), "{carried}");
+    cluster.close().await
+}
+
+/// Submits more work than a test has time for: large results, results in frames, and files to download.
+fn submit_transfers(cluster: &Cluster) -> Result<()> {
+    let api = cluster.api();
+    let dataset = api.post("/api/datasets?format=json", &json!(Vec::from_iter(0..100)))?;
+    for code in [
+        "return new Uint8Array(5e6).fill(item)",
+        "return 'x'.repeat(650000)",
+    ] {
+        submit(
+            cluster,
+            &json!({"code": code, "items": dataset.body["dataset"]}),
+        )?;
+    }
+    for number in 0..4 {
+        let file = api.upload(vec![number; 4 * MB as usize])?;
+        submit(
+            cluster,
+            &json!({"code": "return files.a.size", "files": {"a": file}}),
+        )?;
+    }
+    Ok(())
+}
+
+/// Waits for a status that the runtime has sent since, and returns its "Data today" in bytes.
+async fn next_count(tab: &WorkerTab) -> Result<u64> {
+    let uptime = json!(tab.page().text("#uptime").await?);
+    let has_changed = format!("document.querySelector('#uptime').textContent !== {uptime}");
+    tab.page().wait_until(&has_changed).await?;
+    let shown = tab.page().text("#traffic").await?;
+    let (number, unit) = shown.split_once(' ').context("a unit")?;
+    Ok((number.parse::<f64>()? * if unit == "MB" { 1e6 } else { 1e3 }) as u64)
+}
+
+/// `--env SEED=…` tries another order.
+#[tokio::test(flavor = "multi_thread")]
+async fn data_limit_holds_through_changes_pauses_and_reloads() -> Result<()> {
+    let seed = std::env::var("SEED").map_or(Ok(1), |it| it.parse())?;
+    let mut random = ShardRandom::new(shard_state(seed, 0));
+    let mut below = |end: u64| u64::from(random.next_u32()) % end;
+    let cluster = Cluster::start().await?;
+    let link = Link {
+        uplink_rate: 5 * MB / 2,
+        downlink_rate: 4 * MB,
+        ..Link::default()
+    };
+    let (link, tab) = link.join(&cluster).await?;
+    let (page, carried) = (tab.page(), || link.carried.load(Ordering::Relaxed));
+    let press = async |id: &str| {
+        page.evaluate(&format!("document.getElementById('{id}').click()"))
+            .await
+    };
+    submit_transfers(&cluster)?;
+    // The link stands still until a new limit has reached the runtime, so that the outcome does not depend on the load.
+    let set_limit = async |bytes: u64| -> Result<u64> {
+        let _stopped = link.wire.lock().await;
+        set(page, "data-cap", &(bytes as f64 / 1e6).to_string()).await?;
+        next_count(&tab).await?;
+        Ok(bytes.max(carried()))
+    };
+    // The first limit finds transfers that began without one.
+    while carried() < 2 * MB {
+        next_count(&tab).await?;
+    }
+    let mut allowed = set_limit(3 * MB).await?;
+    let mut steps = Vec::new();
+    for round in 0..4 {
+        for step in [0, 1 + (round + seed) % 3, below(4)] {
+            tokio::time::sleep(Duration::from_millis(200 + below(1500))).await;
+            steps.push((step, allowed, carried()));
+            assert!(carried() <= allowed + MB, "seed {seed}: {steps:?}");
+            match step {
+                0 => allowed = set_limit(carried() + 6 * MB + below(20 * MB)).await?,
+                1 => allowed = set_limit((carried() + MB).saturating_sub(below(3 * MB))).await?,
+                2 => {
+                    for id in ["pause-0", "stop", "resume"] {
+                        press(id).await?;
+                    }
+                }
+                _ => {
+                    page.reload().await?;
+                    tab.wait_for_start().await?;
+                    press("start").await?;
+                    tab.wait_for_state(&["idle", "running", "paused"], LIMIT)
+                        .await?;
+                }
+            }
+        }
+    }
+    allowed = set_limit(0).await?;
+    let mut before = 0;
+    while carried() > before + MB / 10 {
+        before = carried();
+        next_count(&tab).await?;
+        next_count(&tab).await?;
+    }
+    let (shown, carried) = (next_count(&tab).await?, carried());
+    let seen = format!(
+        "seed {seed}: {shown} shown, {carried} carried, {allowed} allowed, after {steps:?}"
+    );
+    assert!(carried <= allowed + MB && carried <= shown + MB, "{seen}");
+    assert!(shown <= carried + steps.len() as u64 * MB / 2, "{seen}");
+    assert!(
+        carried > 10 * MB,
+        "too little has moved to prove anything; {seen}"
+    );
     cluster.close().await
 }

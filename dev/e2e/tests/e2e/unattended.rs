@@ -100,14 +100,18 @@ async fn device_returns_after_a_failed_load_and_an_upgrade_and_keeps_its_pause()
 async fn admin_action_another_invite_and_another_key_need_a_person() -> Result<()> {
     let (mut cluster, _pages) = upgradable_cluster().await?;
     let api = cluster.api();
-    let page = set_up(&cluster.browser, &api.invite_url()?).await?;
+    let invite = api.invite_url()?;
+    let page = set_up(&cluster.browser, &invite).await?;
     let workers = api.joined(1, LIMIT).await?;
     let worker = text(&workers["workers"][0], "workerId")?;
     api.post(&format!("/api/workers/{worker}/disconnect"), &json!({}))?;
     page.wait_until("document.body.dataset.state === 'dismissed'")
         .await?;
-    // The tab still has a valid invite.
+    // The tab's invite is still valid, but counts only if it is opened again.
     page.reload().await?;
+    page.wait_until("document.getElementById('headline').textContent === 'A new invite is needed'")
+        .await?;
+    page.goto(&invite).await?;
     page.wait_until(WAITS_FOR_START).await?;
     page.click("#start").await?;
     page.wait_until(IS_WORKING).await?;

@@ -14,6 +14,9 @@ impl Dispatcher {
         if self.silence.note_message(session) {
             self.step(Event::WorkerResponsive { session }).await;
         }
+        if let Report::Status(status) = &report {
+            self.effects.note_status(session, status);
+        }
         let prepared = self.effects.prepare(session, &mut report, &self.scheduler);
         if let Some(status) = prepared.await {
             self.step(status.into_event(session)).await;
@@ -79,10 +82,16 @@ impl Dispatcher {
         if self.effects.is_draining(session) {
             let nothing = Join { credit: 0, ..join };
             self.admit(nothing).await;
-            self.step(Event::WorkerDraining { session }).await;
+            self.drain(session).await;
         } else {
             self.admit(join).await;
         }
+    }
+
+    /// Carries out an admin's drain, and tells the worker.
+    pub(super) async fn drain(&mut self, session: WorkerSessionId) {
+        self.effects.sessions().send(session, &ToWorker::Draining);
+        self.step(Event::WorkerDraining { session }).await;
     }
 
     async fn admit(&mut self, join: Join) {

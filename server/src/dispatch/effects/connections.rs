@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use scheduler::Event;
 use shared::ids::WorkerSessionId;
-use shared::wire::{AdminPause, ByeReason, DeviceFacts};
+use shared::wire::{AdminPause, ByeReason, DeviceFacts, WorkerStatus};
 use store::SessionAction;
 
 use super::EffectRunner;
@@ -122,6 +122,14 @@ impl EffectRunner {
         if let Some(worker) = self.sessions.note_device(session, device) {
             self.stats.workers.note_device(worker, device, now);
         }
+    }
+
+    pub(in crate::dispatch) fn note_status(
+        &mut self,
+        session: WorkerSessionId,
+        status: &WorkerStatus,
+    ) {
+        self.sessions.note_status(session, status);
     }
 
     pub(in crate::dispatch) fn note_slots(&mut self, session: WorkerSessionId, slots: u16) {

@@ -39,7 +39,7 @@ impl EffectRunner {
     /// Only an active script's end is announced, so a client cannot flood the workers by repeating it.
     pub(in crate::dispatch) fn end_script(&mut self, script: ScriptId) {
         if self.programs.forget_script(script) {
-            self.sessions.send_to_all(&ToWorker::ScriptEnded(script));
+            self.sessions.send_to_active(&ToWorker::ScriptEnded(script));
         }
     }
 

@@ -156,7 +156,12 @@ impl Worker {
             panic!("welcome comes first");
         };
         worker.welcome = Some(*welcome);
-        let ToWorker::Time(signed) = worker.next().await else {
+        let mut next = worker.next().await;
+        // This does not wait for a signature, as the time does.
+        if next == ToWorker::Draining {
+            next = worker.next().await;
+        }
+        let ToWorker::Time(signed) = next else {
             panic!("the time comes after welcome");
         };
         let time = worker.prove(*signed).time().unwrap();
@@ -260,6 +265,8 @@ impl Worker {
                 | ToWorker::Briefing(_)
                 | ToWorker::Pause(_)
                 | ToWorker::ScriptEnded(_)
+                | ToWorker::Echo(_)
+                | ToWorker::Draining
                 | ToWorker::Renewed(_)
                 | ToWorker::Bye { .. } => None,
             })
@@ -286,6 +293,8 @@ impl Worker {
             | ToWorker::Briefing(_)
             | ToWorker::Pause(_)
             | ToWorker::ScriptEnded(_)
+            | ToWorker::Echo(_)
+            | ToWorker::Draining
             | ToWorker::Time(_)
             | ToWorker::Assign(_)
             | ToWorker::Disposed(_)
@@ -312,6 +321,8 @@ impl Worker {
             | ToWorker::Briefing(_)
             | ToWorker::Pause(_)
             | ToWorker::ScriptEnded(_)
+            | ToWorker::Echo(_)
+            | ToWorker::Draining
             | ToWorker::Renewed(_)
             | ToWorker::Bye { .. } => None,
         })

@@ -68,3 +68,78 @@ fn credit_shrinks_to_the_assignments_that_fit() {
     tab.assign_signed(sealed(Leaf::Assign(tab.leaf(50, 2))), contents);
     assert!(tab.sent.contains(&ToServer::Credit { limit: 10 }));
 }
+
+#[test]
+fn margin_beyond_the_limit_is_given_only_once() {
+    let mut tab = Tab::joined();
+    tab.assign(tab.leaf(50, 2));
+    for attempt in tab.run(2) {
+        tab.session.set_data_left(Some(0));
+        finish_with(&mut tab, &[attempt], 200_000);
+    }
+    assert_eq!(sent_rows(&tab), 1);
+    assert_eq!(tab.rejections(), [over_limit(range(50, 1, 1))]);
+}
+
+#[test]
+fn results_wait_for_an_echo_so_a_lowered_limit_stops_them() {
+    let mut tab = Tab::new();
+    tab.session = tab.session.with_flow_control();
+    tab.join(WorkerSessionId::from_bytes([1; 16]), &[]);
+    let echo = |tab: &mut Tab| {
+        let probe = tab.sent.iter().rev().find_map(|message| match message {
+            ToServer::Probe(number) => Some(*number),
+            _ => None,
+        });
+        tab.frame(&ToWorker::Echo(probe.unwrap()));
+    };
+    tab.assign(tab.leaf(50, 4));
+    let running = tab.run(4);
+    finish_with(&mut tab, &running, 650_000);
+    assert_eq!(sent_rows(&tab), 1);
+    assert!(tab.session.next_deadline() > Some(tab.now().mono));
+    echo(&mut tab);
+    assert_eq!(sent_rows(&tab), 2);
+    tab.session.set_data_left(Some(0));
+    echo(&mut tab);
+    assert_eq!(sent_rows(&tab), 2);
+    assert_eq!(tab.rejections(), [over_limit(range(50, 2, 2))]);
+}
+
+fn set_dormant(tab: &mut Tab, is_dormant: bool) {
+    tab.input(Input::Status(WorkerStatus {
+        is_dormant,
+        ..WorkerStatus::default()
+    }));
+}
+
+#[test]
+fn dormant_worker_only_asks_for_the_time_once_an_hour() {
+    let mut tab = Tab::joined();
+    set_dormant(&mut tab, true);
+    tab.sent.clear();
+    for _ in 0..90 {
+        assert_eq!(tab.sent, []);
+        tab.wait(40_000);
+        tab.frame(&ToWorker::KEEP_ALIVE);
+    }
+    assert!(matches!(tab.sent[..], [ToServer::Sync { .. }]));
+}
+
+#[test]
+fn dormant_worker_rarely_tries_to_reconnect_until_it_wakes() {
+    let mut tab = Tab::joined();
+    set_dormant(&mut tab, true);
+    let mut tries = 0;
+    while tab.mono < 86_400_000 {
+        tab.draws %= 200;
+        tab.input(Input::Closed);
+        tab.wait(tab.session.next_deadline().unwrap().0 - tab.mono);
+        tries += 1;
+    }
+    assert!(tries < 100, "{tries}");
+    tab.input(Input::Closed);
+    tab.other.clear();
+    set_dormant(&mut tab, false);
+    assert_eq!(tab.other, [Action::Connect]);
+}

@@ -9,6 +9,7 @@ use web_sys::Element;
 use super::{Host, HostEvent};
 use crate::messages::ToRuntime;
 use crate::page::{address, form, invite_input};
+use crate::settings::KB_PER_MB;
 use crate::slots::slots_of;
 
 /// The amount that the "more data" button adds. It must match the button's label.
@@ -114,8 +115,10 @@ impl Host {
     /// Sets the volunteer's own limit [`MORE_DATA_MB`] above today's data and the old limit.
     pub(super) fn allow_more_data(&mut self) {
         let used_mb = u32::try_from(self.state.day_bytes().div_ceil(1_000_000)).unwrap_or(u32::MAX);
-        let before_mb = used_mb.max(self.settings.data_cap_mb.unwrap_or(0));
-        self.settings.data_cap_mb = Some(before_mb.saturating_add(MORE_DATA_MB));
+        let before_kb = used_mb
+            .saturating_mul(KB_PER_MB)
+            .max(self.settings.data_cap_kb.unwrap_or(0));
+        self.settings.data_cap_kb = Some(before_kb.saturating_add(MORE_DATA_MB * KB_PER_MB));
         self.persisted.save_settings(&self.settings);
         form::show(&self.dom, &self.settings, self.slots);
         self.send_from_button(&ToRuntime::Settings(self.settings));

@@ -134,8 +134,12 @@ impl Host {
             return self.check_entry();
         }
         self.require_consent();
+        // After an admin has disconnected the device, only opening an invite brings it back, and a reload does not.
+        let may_use_invite = reason == strings::SESSION_OVER
+            && (entry.cause.as_deref() != Some(strings::ENDED)
+                || self.persisted.has_untried_invite());
         match self.persisted.invite() {
-            Some(invite) if reason == strings::SESSION_OVER => self.check_entry_with(&invite),
+            Some(invite) if may_use_invite => self.check_entry_with(&invite),
             Some(_) | None => {
                 let reason = self.dead_link.take().or(entry.cause).unwrap_or(reason);
                 self.block_invite(reason);

@@ -9,7 +9,7 @@ use crate::memory::MemoryBudget;
 use crate::messages::ToRuntime;
 use crate::page::language::{fill, tr};
 use crate::page::{device, form, strings};
-use crate::runtime::{daily_limit_mb, is_local_host};
+use crate::runtime::{daily_limit_kb, is_local_host};
 
 const NAME_INPUT: &str = "device-name";
 
@@ -32,12 +32,12 @@ impl Host {
             "memory-label",
             &fill(tr("Memory for jobs, in MB (empty: {})"), &[&default_mb]),
         );
-        let limit_mb = daily_limit_mb(
-            self.settings.data_cap_mb,
+        let limit_kb = daily_limit_kb(
+            self.settings.data_cap_kb,
             facts.save_data == Some(true),
             self.is_unmetered(),
         );
-        self.dom.set_text("data-use", &strings::data_use(limit_mb));
+        self.dom.set_text("data-use", &strings::data_use(limit_kb));
         self.notify(&ToRuntime::Name(self.persisted.device_name()));
     }
 

@@ -9,16 +9,12 @@ use wasm_bindgen::prelude::*;
 use web_sys::{MessageEvent, MessagePort, Worker};
 
 use super::{Host, HostEvent};
-use crate::messages::{
-    FromRuntime, JoinRequest, LinkView, RuntimeStatus, SelfTestOutcome, ToRuntime, to_js,
-};
+use crate::messages::{FromRuntime, JoinRequest, LinkView, SelfTestOutcome, ToRuntime, to_js};
 use crate::page::blocked::BlockedReason;
 use crate::page::state::Event;
 use crate::page::{address, device};
 
 const CONTENTS_PATH: &str = "api/content/";
-/// Traffic is persisted in steps of this many bytes, so a crash loses at most one step.
-const TRAFFIC_STEP: u64 = 16 * 1024;
 
 #[wasm_bindgen]
 extern "C" {
@@ -51,7 +47,7 @@ impl Host {
         match &message {
             FromRuntime::Booted => {
                 self.has_booted = true;
-                self.restore_runtime_settings();
+                self.notify(&ToRuntime::Settings(self.settings));
                 self.replace_frame();
             }
             FromRuntime::SelfTested(SelfTestOutcome::Failed(open)) => {
@@ -78,7 +74,10 @@ impl Host {
                 self.check_for_upgrade();
             }
             FromRuntime::Status(status) => {
-                self.count_traffic(status);
+                // A lowered memory expires by the day.
+                if std::mem::replace(&mut self.day, status.day) != status.day {
+                    self.update_offer();
+                }
                 let ceiling_mb = self.memory.ceiling_after_crash(status.memory_mb);
                 self.prepare_for_crash(
                     ceiling_mb.filter(|_| self.is_working && status.running > 0),
@@ -97,6 +96,7 @@ impl Host {
             FromRuntime::SelfTested(_)
             | FromRuntime::Record(_)
             | FromRuntime::AdminPause(_)
+            | FromRuntime::Draining
             | FromRuntime::Rejected { .. }
             | FromRuntime::Source { .. } => {}
         }
@@ -143,31 +143,6 @@ impl Host {
         }
     }
 
-    /// Sends the stored settings, traffic and pause to a runtime that has just booted.
-    pub(super) fn restore_runtime_settings(&mut self) {
-        self.notify(&ToRuntime::Settings(self.settings));
-        if let Some((day, bytes)) = self.persisted.traffic() {
-            self.notify(&ToRuntime::Traffic { day, bytes });
-        }
-        if let Some(until) = self.persisted.pause() {
-            self.notify(&ToRuntime::Pause { until });
-        }
-    }
-
-    /// Stores the device's daily total for later visits.
-    pub(super) fn count_traffic(&mut self, status: &RuntimeStatus) {
-        let (day, kept) = self.traffic_today;
-        if day == status.day && status.day_bytes < kept + TRAFFIC_STEP {
-            return;
-        }
-        self.persisted.save_traffic(status.day, status.day_bytes);
-        self.traffic_today = (status.day, status.day_bytes);
-        // A lowered memory expires by the day.
-        if day != status.day {
-            self.update_offer();
-        }
-    }
-
     pub(super) fn join(&mut self, join_request: Option<JoinRequest>) {
         let Some(join_request) = join_request.filter(|_| self.state.can_start()) else {
             return;
@@ -177,6 +152,10 @@ impl Host {
         self.dom.move_into("awake-choice", "settings");
         self.update_offer();
         self.is_working = true;
+        self.persisted.claim_work(self.page_id);
+        if let Some(until) = self.persisted.pause() {
+            self.notify(&ToRuntime::Pause { until });
+        }
         self.notify(&ToRuntime::Join(Box::new(join_request)));
         self.show();
         self.dom.focus("headline");
@@ -198,15 +177,33 @@ impl Host {
         })
     }
 
-    /// Removes the sandbox, which frees the CPU at once, and tells the runtime to disconnect.
     pub(super) fn leave(&mut self) {
         self.clear_auto_start();
+        self.persisted.save_pause(None);
+        self.disconnect(Event::LeaveAsked);
+        self.show();
+        self.dom.focus("headline");
+    }
+
+    /// Leaves if another tab has started since this one did. So a device has one worker, with one set of cores, one pause and
+    /// one account of its data.
+    pub(super) fn yield_to_other_tab(&mut self) {
+        if self.is_working
+            && self
+                .persisted
+                .working_page()
+                .is_some_and(|it| it != self.page_id)
+        {
+            self.disconnect(Event::Displaced);
+        }
+    }
+
+    /// Removes the sandbox, which frees the CPU at once, and tells the runtime to disconnect.
+    fn disconnect(&mut self, cause: Event) {
         self.frame.remove();
         self.notify(&ToRuntime::Leave);
         self.is_working = false;
-        self.state.apply(Event::LeaveAsked);
-        self.show();
-        self.dom.focus("headline");
+        self.state.apply(cause);
     }
 
     pub(super) fn notify(&self, message: &ToRuntime) {

@@ -46,7 +46,6 @@ impl Host {
         if !is_on() {
             return;
         }
-        self.persisted.adopt_device_pause();
         self.state.apply(Event::AutoStart(AutoStart::BackingOff));
         self.emit_after(backoff_ms(), HostEvent::BackoffOver);
     }
@@ -65,12 +64,6 @@ impl Host {
     /// Makes this page load wait for Start, because the volunteer's earlier consent does not cover it.
     pub(super) fn require_consent(&mut self) {
         self.state.apply(Event::AutoStart(AutoStart::Off));
-    }
-
-    pub(super) fn auto_start_changed(&mut self) {
-        self.require_consent();
-        // The device's pause may be that of a tab which was closed long ago.
-        self.persisted.save_pause(self.persisted.pause());
     }
 
     pub(super) fn clear_auto_start(&mut self) {

@@ -1,13 +1,13 @@
 //! Tests of the view for each sequence of events.
 
 use shared::ids::JobId;
+use shared::pause::PauseCause;
 
 use super::view::{View, line_of};
 use super::*;
 use crate::messages::JobView;
 use crate::page::format::group_hex;
 use crate::page::strings;
-use crate::rules::PauseCause;
 
 fn opened() -> State {
     let mut state = State::default();
@@ -35,6 +35,7 @@ fn status(link: LinkView) -> RuntimeStatus {
         slots: 2,
         running: 0,
         queued: 0,
+        uploading: 0,
         unconfirmed: 0,
         done: 0,
         run_ms: 0,
@@ -45,7 +46,7 @@ fn status(link: LinkView) -> RuntimeStatus {
         memory_mb: 0,
         is_loading: false,
         abandoned_load_s: None,
-        reached_limit_mb: None,
+        reached_limit_kb: None,
         has_runaway_code: false,
         has_gpu_overrun: false,
         day: 0,
@@ -716,4 +717,42 @@ fn dead_link_is_explained_before_and_after_a_start_with_the_earlier_invite() {
     assert!(view.can_start && view.is_invite_asked && view.dead_link.is_empty());
     state.apply(Event::Started);
     assert_eq!(state.view().dead_link, view.explanation);
+}
+
+#[test]
+fn result_that_is_being_uploaded_counts_as_being_sent() {
+    let view = working(RuntimeStatus {
+        running: 3,
+        uploading: 2,
+        unconfirmed: 4,
+        ..status(LinkView::Joined)
+    })
+    .view();
+    assert_eq!((&*view.running, &*view.unconfirmed), ("1", "6"));
+}
+
+#[test]
+fn draining_device_says_so() {
+    let mut state = working(status(LinkView::Joined));
+    state.apply(Event::Runtime(FromRuntime::Draining));
+    let view = state.view();
+    assert_eq!(view.state, "finishing");
+    assert!(
+        view.explanation
+            .starts_with("The operator is disconnecting")
+    );
+    assert!(view.can_leave && !view.can_pause);
+}
+
+#[test]
+fn displaced_tab_is_needed_again_only_once_the_other_is_closed() {
+    let mut state = working(status(LinkView::Joined));
+    for event in [Event::OtherTabClosed, Event::Upgraded, Event::Displaced] {
+        state.apply(event);
+        assert!(!state.needs_reload());
+    }
+    let view = state.view();
+    assert_eq!((view.state, view.cause), ("left", "other-tab"));
+    state.apply(Event::OtherTabClosed);
+    assert!(state.needs_reload());
 }

@@ -1,6 +1,7 @@
 //! The view model that is derived from the state.
 
 use shared::ids::JobId;
+use shared::pause::PauseCause;
 use shared::wire::ByeReason;
 
 use super::{Mode, Rejection, State};
@@ -9,12 +10,11 @@ use crate::page::blocked::BlockedReason;
 use crate::page::language::{fill, tr};
 use crate::page::source::{Source, SourceView};
 use crate::page::{format, leaks, strings};
-use crate::rules::PauseCause;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(in crate::page) struct View {
     pub(in crate::page) state: &'static str,
-    /// The cause of a pause, `dead-link` before Start, or `banned`, which ends `cluster join`; else empty.
+    /// The cause of a pause, `dead-link` before Start, `other-tab` after leaving for one, or `banned`, which ends `cluster join`; else empty.
     pub(in crate::page) cause: &'static str,
     /// The status in a few words. Screen readers announce changes.
     pub(in crate::page) headline: String,
@@ -113,7 +113,7 @@ impl State {
         // A job without running shards stays listed only if more of them may start.
         let is_open = pause.is_none() && !is_finishing;
         // There is nothing to pause or finish before the worker has joined.
-        let can_pause = can_leave && mode != Mode::Connecting && !is_finishing;
+        let can_pause = can_leave && mode != Mode::Connecting && !is_finishing && !self.is_draining;
         let ended = status.and_then(|it| it.ended.as_ref());
         let earlier = self.record.totals;
         let done = format::grouped(
@@ -128,6 +128,7 @@ impl State {
             cause: match self.is_banned() {
                 true => "banned",
                 false if mode == Mode::Ready && self.dead_link.is_some() => "dead-link",
+                false if self.is_displaced => "other-tab",
                 false if mode == Mode::Paused && pause.is_none() => "operator",
                 false => pause.map_or("", |it| strings::pause_word(it.cause)),
             },
@@ -172,7 +173,7 @@ impl State {
                 Some(_) => tr("Compute anyway"),
                 None => "",
             },
-            are_settings_shown: is_lending,
+            are_settings_shown: is_lending || self.is_displaced,
             cores: status
                 .and_then(|it| it.cores)
                 .filter(|_| can_leave)
@@ -198,8 +199,9 @@ impl State {
             has_runaway_code: has_runaway_code && can_leave,
             has_gpu_overrun: status.is_some_and(|it| it.has_gpu_overrun),
             data_limit: match status
-                .and_then(|it| it.reached_limit_mb)
+                .and_then(|it| it.reached_limit_kb)
                 .filter(|_| can_leave)
+                .map(format::megabytes)
             {
                 Some(limit) if pause.is_some() => {
                     fill(tr("Today's data limit of {} MB is reached."), &[&limit])
@@ -226,9 +228,9 @@ impl State {
             is_invite_asked: self.needs_invite(mode),
             again_label: self.again_label(mode),
             done,
-            running: count(|status| status.running.into()),
+            running: count(|status| status.running.saturating_sub(status.uploading).into()),
             waiting: count(|status| status.queued.into()),
-            unconfirmed: count(|status| status.unconfirmed.into()),
+            unconfirmed: count(|status| (status.unconfirmed + status.uploading).into()),
             slots: count(|status| status.slots.into()),
             computing_time,
             uptime: format::duration(status.map_or(0, |status| status.uptime_s.into())),
@@ -295,6 +297,7 @@ impl State {
 
     fn again_label(&self, mode: Mode) -> &'static str {
         match mode {
+            Mode::Left if self.is_displaced => tr("Use this tab instead"),
             Mode::Left => tr("Join again"),
             Mode::Blocked if self.is_banned() => tr("Try again"),
             Mode::Dismissed if !self.needs_invite(mode) => tr("Try again"),
@@ -398,6 +401,10 @@ impl State {
                 .into(),
             ),
             Mode::Paused => (tr("Paused"), self.why_paused()),
+            Mode::Finishing if self.is_draining => (
+                tr("Finishing"),
+                tr("The operator is disconnecting this device. Running pieces finish first.").into(),
+            ),
             Mode::Finishing => (
                 tr("Finishing"),
                 tr("Nothing more starts. The page leaves once the server has every result.").into(),
@@ -410,6 +417,10 @@ impl State {
                 },
                 fill(tr("{} Finished results are kept and sent again."), &[&self.why_lost()]
                 ),
+            ),
+            Mode::Left if self.is_displaced => (
+                tr("Another tab has taken over"),
+                tr("A device works in one tab at a time, so nothing runs in this one. You can close it.").into(),
             ),
             Mode::Left => (
                 tr("You have left"),

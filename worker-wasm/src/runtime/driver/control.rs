@@ -11,7 +11,7 @@ use super::{Runtime, SECOND_MS};
 use crate::messages::{FromRuntime, ToRuntime};
 use crate::rules::Conditions;
 use crate::runtime::governor::{GovernorAction, InFlight, MINUTES_A_DAY};
-use crate::runtime::{account, gpu};
+use crate::runtime::gpu;
 use crate::slots::core_use;
 
 impl Runtime {
@@ -37,12 +37,6 @@ impl Runtime {
             ToRuntime::Settings(settings) => {
                 self.governor.settings = settings;
                 self.pool.set_duty(self.governor.settings.duty);
-            }
-            ToRuntime::Traffic { day, bytes } => {
-                self.read_local_time();
-                if day == self.day {
-                    account::restore(bytes);
-                }
             }
             ToRuntime::Pause { until } => self.governor.pause(until.map(UnixMillis)),
             ToRuntime::Resume => self.governor.resume(),
@@ -114,9 +108,22 @@ impl Runtime {
         // An override may have ended.
         self.apply_data_limit();
         let link = self.session.as_ref().map(|it| it.status(now).link);
-        if self.governor.pause_view(now).is_some() || matches!(link, Some(LinkStatus::Stopped(_))) {
+        if self.is_paused(now) || matches!(link, Some(LinkStatus::Stopped(_))) {
             self.pool.cool_down();
         }
+    }
+
+    fn is_paused(&self, now: Reading) -> bool {
+        self.is_paused_by_admin || self.governor.pause_view(now).is_some()
+    }
+
+    /// See [`WorkerStatus::is_dormant`](shared::wire::WorkerStatus).
+    pub(super) fn is_dormant(&self, now: Reading) -> bool {
+        self.is_paused(now)
+            && self.session.as_ref().is_some_and(|session| {
+                let held = session.status(now);
+                held.queued + held.running + held.undisposed == 0
+            })
     }
 
     pub(super) fn next_action(&mut self, now: Reading) -> Option<GovernorAction> {

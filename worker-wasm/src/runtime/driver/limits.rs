@@ -4,51 +4,52 @@ use shared::features::FeatureSet;
 use shared::ids::Digest32;
 use shared::job::{environment_id, file_list_id};
 use shared::limits::MAX_STATUS_ENTRIES;
+use shared::pause::PauseCause;
 use shared::session::Input;
 use shared::time::Reading;
 use shared::wire::WorkerStatus;
 
 use super::Runtime;
-use crate::rules::PauseCause;
 use crate::runtime::account;
-use crate::runtime::traffic::{MB, daily_limit_mb, reported_left};
+use crate::runtime::contents::suspend_downloads;
+use crate::runtime::traffic::{KB, daily_limit_kb, reported_left};
 
 /// The number of file lists that are remembered.
 const MAX_RECENT: usize = 8;
 
 impl Runtime {
-    /// The daily limit in MB, whether or not the volunteer has chosen to compute anyway.
-    fn chosen_limit_mb(&self) -> Option<u32> {
-        let own_mb = self.governor.settings.data_cap_mb;
+    /// The daily limit in kB, whether or not the volunteer has chosen to compute anyway.
+    fn chosen_limit_kb(&self) -> Option<u32> {
+        let own_kb = self.governor.settings.data_cap_kb;
         let is_unmetered = self.join_request.as_ref().is_some_and(|it| it.is_unmetered);
-        daily_limit_mb(own_mb, self.device.save_data == Some(true), is_unmetered)
+        daily_limit_kb(own_kb, self.device.save_data == Some(true), is_unmetered)
     }
 
-    /// The daily limit in MB; `None` if there is none, or the volunteer has chosen to compute anyway.
-    fn data_limit_mb(&self) -> Option<u32> {
-        self.chosen_limit_mb()
+    /// The daily limit in kB; `None` if there is none, or the volunteer has chosen to compute anyway.
+    fn data_limit_kb(&self) -> Option<u32> {
+        self.chosen_limit_kb()
             .filter(|_| !self.governor.is_overridden(PauseCause::DataCap))
     }
 
     pub(super) fn is_data_spent(&self) -> bool {
-        self.chosen_limit_mb()
+        self.chosen_limit_kb()
             .is_some_and(|it| reported_left(it, account::used()) == 0)
     }
 
-    /// The daily limit in MB, if it is reached or has prevented a transfer.
-    pub(super) fn reached_limit_mb(&self) -> Option<u32> {
-        self.data_limit_mb()
+    /// The daily limit in kB, if it is reached or has prevented a transfer.
+    pub(super) fn reached_limit_kb(&self) -> Option<u32> {
+        self.data_limit_kb()
             .filter(|it| self.is_data_spent() || self.binding_limit == Some((self.day, *it)))
     }
 
     /// Tells the account of the day and of the limit.
     pub(super) fn apply_data_limit(&self) {
-        account::set_limit(self.day, self.data_limit_mb().map(|it| u64::from(it) * MB));
+        account::set_limit(self.day, self.data_limit_kb().map(|it| u64::from(it) * KB));
     }
 
     /// Remembers for the page that the limit has prevented a transfer.
     pub(super) fn note_binding_limit(&mut self) {
-        self.binding_limit = self.data_limit_mb().map(|it| (self.day, it));
+        self.binding_limit = self.data_limit_kb().map(|it| (self.day, it));
     }
 
     /// Remembers a file list whose files have been downloaded.
@@ -76,8 +77,10 @@ impl Runtime {
                 .with_gpu(self.gpu.is_offered())
                 .with(FeatureSet::MEMORY_HIDDEN, self.memory.is_hidden),
             data_left: self
-                .data_limit_mb()
+                .data_limit_kb()
                 .map(|it| reported_left(it, account::used())),
+            pause: self.governor.pause_view(now).map(|it| it.cause),
+            is_dormant: self.is_dormant(now),
             ..self.pool.status(now.mono)
         };
         for job in session.downloading() {
@@ -88,6 +91,7 @@ impl Runtime {
         }
         let has_changed = self.worker_status.as_ref() != Some(&status);
         if has_changed {
+            suspend_downloads(status.is_dormant);
             self.worker_status = Some(status.clone());
             self.input(now, Input::Status(status));
         }

@@ -39,7 +39,7 @@ impl Runtime {
             arithmetic: arithmetic(),
             self_test: SelfTestFact::Passed { probes },
         };
-        self.session = Some(Session::new(config, KeyRing::new(key)));
+        self.session = Some(Session::new(config, KeyRing::new(key)).with_flow_control());
         self.worker_status = None;
         self.join_request = Some(join_request);
     }
@@ -67,7 +67,7 @@ impl Runtime {
     pub(super) fn input(&mut self, now: Reading, input: Input) {
         let platform = &self.platform;
         if let Some(session) = &mut self.session {
-            session.set_data_left(account::share());
+            session.set_data_left(account::left());
             session.handle(now, input, &mut || platform.random16());
         }
     }
@@ -106,6 +106,7 @@ impl Runtime {
         let Some(join_request) = &self.join_request else {
             return;
         };
+        account::charge_connection();
         // Alternates between WebSocket and the HTTP fallback until one opens, since a proxy may block WebSockets.
         self.socket = Socket::open(&join_request.socket_url, self.uses_fallback, &self.emit);
         self.uses_fallback = !self.uses_fallback;
@@ -141,7 +142,11 @@ impl Runtime {
             }
             Notice::Renewed => self.joined(),
             Notice::Briefing(briefing) => self.briefed(now, *briefing),
-            Notice::Pause(pause) => self.notify(&FromRuntime::AdminPause(pause)),
+            Notice::Pause(pause) => {
+                self.is_paused_by_admin = pause.is_some();
+                self.notify(&FromRuntime::AdminPause(pause));
+            }
+            Notice::Draining => self.notify(&FromRuntime::Draining),
             Notice::ScriptEnded(script) => self.pool.drop_idle(script),
             Notice::Rejected { reason, detail } => {
                 self.notify(&FromRuntime::Rejected { reason, detail });

@@ -1,4 +1,4 @@
-//! Progress, live output and checkpoints of running shards. `pages/uploads.js` and `pages/downloads.js`
+//! Progress, live output and checkpoints of running shards. `pages/result-uploads.js` and `pages/downloads.js`
 //! transfer the checkpoints.
 
 use js_sys::{ArrayBuffer, Promise};
@@ -141,7 +141,7 @@ impl Runtime {
 
     /// Sends the pending updates and checkpoints. Called once a second.
     pub(super) fn send_live(&mut self, now: Reading) {
-        if account::share() == Some(0) {
+        if account::left() == Some(0) {
             return;
         }
         let mut shards = std::mem::take(&mut self.live);

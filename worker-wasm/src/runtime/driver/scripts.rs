@@ -24,7 +24,8 @@ impl Runtime {
             cores: self.cores,
             jobs: jobs.collect(),
         };
-        if let Some(request) = self.briefings.next_request(now.mono, request) {
+        let is_dormant = self.is_dormant(now);
+        if let Some(request) = self.briefings.next_request(now.mono, request, is_dormant) {
             self.input(now, Input::Brief(Box::new(request)));
         }
     }

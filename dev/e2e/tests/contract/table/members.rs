@@ -27,6 +27,7 @@ pub(crate) fn stage() -> Stage {
             "workerId": "device-a", "deviceId": "<like [0-9a-f]+>", "lastSeenAt": "<time>",
             "contribution": {"shards": 0, "computeSeconds": 0}, "paused": true,
         }],
+        "+dismissed": [],
         "+refusals": [{
             "reason": "webassembly-off", "detail": "Lockdown Mode", "browser": "Safari 16", "count": 2, "refusedAt": "<time>",
         }],

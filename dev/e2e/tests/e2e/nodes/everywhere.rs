@@ -147,6 +147,7 @@ async fn content_access_and_unique_worker_ids_span_nodes() -> Result<()> {
     let cable = Cable::to(api.base()).await?;
     let link = api.invite_url()?.replace(api.base(), cable.base());
     let first = WorkerTab::join(&browser, &link).await?;
+    first.overlook_other_tabs().await?;
     cable.lead_new_to(nodes.servers[1].address()?);
     let second = WorkerTab::open_beside(&browser, &first, &link).await?;
     second.start().await?;
