@@ -35,23 +35,23 @@ const consents = () => {
 /**
  * Throws an `ApiError` if a request's body has the API key, or another secret that the user does not want to send.
  * @param {string} key
- * @param {string} path
+ * @param {'file' | 'rows'} kind
  * @param {Blob | string} body
  */
-const checkSecrets = async (key, path, body) => {
+const checkSecrets = async (key, kind, body) => {
   const { secretProblem } = await import('{{later:secrets.js}}');
-  const problem = await secretProblem(body, key, path.startsWith('api/datasets') ? 'rows' : 'file');
+  const problem = await secretProblem(body, key, kind);
   if (problem) throw new ApiError(400, problem);
 };
 
 /**
- * Sends a request to a path below the page's base URL, and returns a response with a status of 2xx. Throws an
- * `ApiError`, or the error of `fetch`.
+ * Returns a request with the key, for a path below the page's base URL. Throws an `ApiError` if it must not be sent.
  * @param {string} key
  * @param {string} path
  * @param {RequestInit} [init]
+ * @param {'file' | 'rows'} [kind] how to search the body for secrets
  */
-export const sendRequest = async (key, path, init = {}) => {
+export const checkedRequest = async (key, path, init = {}, kind = path.startsWith('api/datasets') ? 'rows' : 'file') => {
   maySendKey ||= consents();
   if (!maySendKey) throw new ApiError(401, 'The key was not sent, because this connection is not encrypted. Open the page with https://.');
   const request = new Request(path, { cache: 'no-store', ...init });
@@ -61,13 +61,30 @@ export const sendRequest = async (key, path, init = {}) => {
   } catch {
     throw new ApiError(401, 'This is not a valid API key.');
   }
-  if (init.body instanceof Blob || typeof init.body === 'string') await checkSecrets(key, path, init.body);
-  const response = await fetch(request);
+  if (init.body instanceof Blob || typeof init.body === 'string') await checkSecrets(key, kind, init.body);
+  return request;
+};
+
+/**
+ * @param {number} status of an error response
+ * @param {{ error?: string, hint?: string }} body
+ */
+export const errorOf = (status, { error, hint }) => {
+  if (status === 401) return new ApiError(401, hint ?? 'This key is not accepted.');
+  if (status === 404 && hint) return new ApiError(404, `${error} ${hint}`);
+  return new ApiError(status, error ?? `The server responded with status ${status}.`);
+};
+
+/**
+ * Sends a `checkedRequest`, and returns a response with a status of 2xx. Throws an `ApiError`, or the error of `fetch`.
+ * @param {string} key
+ * @param {string} path
+ * @param {RequestInit} [init]
+ */
+export const sendRequest = async (key, path, init = {}) => {
+  const response = await fetch(await checkedRequest(key, path, init));
   if (response.ok) return response;
-  const { error, hint } = await response.json().catch(() => ({}));
-  if (response.status === 401) throw new ApiError(401, hint ?? 'This key is not accepted.');
-  if (response.status === 404 && hint) throw new ApiError(404, `${error} ${hint}`);
-  throw new ApiError(response.status, error ?? `The server responded with status ${response.status}.`);
+  throw errorOf(response.status, await response.json().catch(() => ({})));
 };
 
 /**

@@ -12,6 +12,7 @@ const MODULES = [
   [() => import('{{later:example-files.js}}'), 'listExamples', 'chooseExampleFiles'],
   [() => import('{{later:parts.js}}'), 'showPart'],
   [() => import('{{later:requests.js}}'), 'sendRequest'],
+  [() => import('{{later:file-upload.js}}'), 'storeFile'],
   [() => import('{{later:post-once.js}}'), 'postOnce'],
   [() => import('{{later:tab-key.js}}'), 'adoptKey'],
 ];

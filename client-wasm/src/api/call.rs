@@ -6,9 +6,10 @@ use http_api::size_remedy;
 use js_sys::{Date, Error, Object, Reflect};
 use serde::de::DeserializeOwned;
 use shared::time::UnixMillis;
+use wasm_bindgen::closure::Closure;
 use wasm_bindgen::{JsCast, JsValue};
 use wasm_bindgen_futures::JsFuture;
-use web_sys::{AbortSignal, RequestInit, Response};
+use web_sys::{AbortSignal, Blob, RequestInit, Response};
 
 use crate::format::capitalized;
 use crate::lazy::try_lazy;
@@ -138,6 +139,27 @@ pub(super) async fn post_once(
     body: &str,
 ) -> Result<String, CallError> {
     let text = try_lazy("postOnce", &[&*key.0, path, typed, body].map(JsValue::from)).await;
+    text.map_err(error_from)?
+        .as_string()
+        .ok_or(CallError::InvalidResponse)
+}
+
+/// Stores a file through the JavaScript function `storeFile`, and calls `progress` with the bytes that have arrived.
+/// `kind` is `file` or `rows`, for the search for secrets.
+pub(super) async fn store_file(
+    key: &Key,
+    file: &Blob,
+    kind: &str,
+    progress: Box<dyn Fn(f64)>,
+) -> Result<String, CallError> {
+    let progress = Closure::wrap(progress);
+    let arguments = [
+        key.0.as_str().into(),
+        file.into(),
+        kind.into(),
+        progress.as_ref().clone(),
+    ];
+    let text = try_lazy("storeFile", &arguments).await;
     text.map_err(error_from)?
         .as_string()
         .ok_or(CallError::InvalidResponse)

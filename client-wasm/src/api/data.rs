@@ -1,32 +1,36 @@
 //! File uploads and result downloads.
 
+use std::rc::Rc;
+
 use http_api::{
     DatasetItems, DatasetView, FilePieces, FileStored, PIECES_CONTENT_TYPE, UploadLimits,
 };
 use shared::ids::JobId;
 use web_sys::{Blob, File, Response};
 
-use super::call::{Body, CallError, fetch_text, parse_response, send};
-use crate::backoff::Backoff;
+use super::call::{Body, CallError, fetch_text, parse_response, send, store_file};
 use crate::browser;
 use crate::state::Key;
 use crate::sweep::Axis;
 
-/// Larger files are uploaded in chunks of this size, so that a broken connection loses only one chunk.
+/// A file up to this size is the body of the request that creates its dataset. Proxies let that through, and a repeat costs little.
+const MAX_DIRECT_BYTES: f64 = 256.0 * 1024.0;
+/// A larger one is first stored as files of this size, since a dataset may be larger than a stored file.
 const CHUNK_BYTES: f64 = 16.0 * 1024.0 * 1024.0;
-/// Maximum number of upload attempts per chunk.
-const TRIES: usize = 6;
 
 /// Uploads `file` as a dataset. Calls `progress` with the percentage uploaded.
 pub(crate) async fn upload_file(
     key: &Key,
     file: &File,
     options: &[(&str, String)],
-    progress: impl Fn(u64),
+    progress: Rc<dyn Fn(u64)>,
 ) -> Result<DatasetView, CallError> {
     let size = file.size();
-    let body = if size <= CHUNK_BYTES {
-        bytes(file)
+    let body = if size <= MAX_DIRECT_BYTES {
+        Body {
+            value: file.into(),
+            kind: None,
+        }
     } else {
         let is_workbook = file.name().to_ascii_lowercase().ends_with(".xlsx");
         check_size(key, file, |limits, bytes| {
@@ -37,12 +41,19 @@ pub(crate) async fn upload_file(
         let mut from = 0.0;
         while from < size {
             let to = (from + CHUNK_BYTES).min(size);
-            let chunk = file.slice_with_f64_and_f64(from, to);
+            // A slice has no name for messages to show.
+            let chunk = match size <= CHUNK_BYTES {
+                true => Ok(Blob::from(file.clone())),
+                false => file.slice_with_f64_and_f64(from, to),
+            };
             // The browser cannot read a file that has changed since it was chosen.
             let chunk = chunk.map_err(|_| CallError::Unreachable)?;
-            files.push(upload_chunk(key, &chunk).await?);
+            let percent = move |sent: f64| (100.0 * (from + sent) / size) as u64;
+            let report = Rc::clone(&progress);
+            let show = move |sent| report(percent(sent));
+            files.push(upload_chunk(key, &chunk, "rows", Box::new(show)).await?);
+            progress(percent(to - from));
             from = to;
-            progress((100.0 * from / size) as u64);
         }
         let text = serde_json::to_string(&FilePieces {
             files,
@@ -67,7 +78,7 @@ pub(crate) async fn upload_file(
 /// Stores a compiled program on the server. Returns its hash.
 pub(crate) async fn upload_program(key: &Key, file: &File) -> Result<String, CallError> {
     check_size(key, file, UploadLimits::check_file).await?;
-    upload_chunk(key, file).await
+    upload_chunk(key, file, "file", Box::new(drop)).await
 }
 
 /// Rejects a file as the server would after its upload.
@@ -83,29 +94,15 @@ async fn check_size(
     })
 }
 
-/// Stores a blob on the server, retrying on network errors. Returns its hash.
-async fn upload_chunk(key: &Key, chunk: &Blob) -> Result<String, CallError> {
-    let mut backoff = Backoff::default();
-    let mut tries = 1;
-    loop {
-        match fetch_text(key.into(), "api/files", Some(bytes(chunk))).await {
-            Err(CallError::Unreachable) if tries < TRIES => {
-                browser::sleep(backoff.delay(browser::random())).await;
-                tries += 1;
-            }
-            stored => {
-                let stored: FileStored = parse_response(&stored?)?;
-                return Ok(stored.hash.to_string());
-            }
-        }
-    }
-}
-
-fn bytes(blob: &Blob) -> Body {
-    Body {
-        value: blob.into(),
-        kind: None,
-    }
+/// Stores a blob on the server. Returns its hash.
+async fn upload_chunk(
+    key: &Key,
+    chunk: &Blob,
+    kind: &str,
+    progress: Box<dyn Fn(f64)>,
+) -> Result<String, CallError> {
+    let stored: FileStored = parse_response(&store_file(key, chunk, kind, progress).await?)?;
+    Ok(stored.hash.to_string())
 }
 
 /// Fetches the format, columns and sample of a dataset: the key's own, or that of `job`.

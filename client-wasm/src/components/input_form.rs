@@ -1,5 +1,6 @@
 //! The fields that give a job its items: a file with its reading options, a directory, or a grid.
 
+use std::rc::Rc;
 use std::sync::Arc;
 
 use leptos::prelude::*;
@@ -216,12 +217,12 @@ async fn upload(store: Store, fields: Fields, file: File) {
     let sending = format!("Sending {name} …");
     let is_current = begin(fields, &sending);
     typed.file.set(Some(file.clone()));
-    let progress = |percent| {
+    let progress = move |percent| {
         if is_current() {
             typed.upload_status.set(format!("{sending} {percent} %"));
         }
     };
-    let response = api::upload_file(&key, &file, &options, progress).await;
+    let response = api::upload_file(&key, &file, &options, Rc::new(progress)).await;
     if is_current() {
         finish(
             store,
@@ -260,7 +261,7 @@ pub(crate) async fn create_grid(store: Store, fields: Fields) {
 }
 
 /// Drops the earlier input. Returns a function that tells whether the new one is still wanted.
-fn begin(fields: Fields, status: &str) -> impl Fn() -> bool + use<> {
+fn begin(fields: Fields, status: &str) -> impl Fn() -> bool + Copy + use<> {
     fields.typed.clear_input();
     fields.errors.clear();
     fields.typed.upload_status.set(status.into());

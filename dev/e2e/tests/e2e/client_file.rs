@@ -8,6 +8,7 @@ use testkit::Page;
 use crate::accessibility::check;
 use crate::client_page::{choose, open_signed_in, shown_job, texts};
 use crate::cluster::{Cluster, JOB_LIMIT};
+use crate::dashboard::shows;
 use crate::languages::write_wheel;
 
 const PRICES: &str = "zip;price\n01234;9,5\n00007;3,25\n99999;-1\n";
@@ -34,8 +35,16 @@ async fn dashboard_maps_a_script_over_csv_rows() -> Result<()> {
     let tab = cluster.join().await?;
     let page = open_signed_in(&cluster).await?;
     page.click("#tab-items").await?;
+    // This one is large enough to be uploaded in pieces.
+    choose_file(
+        &page,
+        "long.csv",
+        &format!("n,m\n{}", "12345,678\n".repeat(60_000)),
+    )
+    .await?;
+    shows(&page, "#panel-items", "60,000").await?;
     choose_file(&page, "prices.csv", PRICES).await?;
-    page.wait_until("document.querySelector('#sample')").await?;
+    shows(&page, "#sample", "01234").await?;
     assert_eq!(
         texts(&page, "#sample td").await?,
         ["01234", "9.5", "00007", "3.25", "99999", "-1"]
