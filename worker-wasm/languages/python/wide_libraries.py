@@ -8,7 +8,7 @@ import sys
 from collections.abc import Callable
 from typing import Any
 
-from . import numpy_hooks, switches, wide_numpy
+from . import numpy_hooks, switches, wide_numpy, wide_random
 from .integer_types import WIDE, own_type, returning_int32, wide_operand
 from .switches import Decorator, Function, Kind, Reach, parameter, switch_method, wrapper
 
@@ -142,7 +142,7 @@ def _switch_sparse(sparse: Any) -> None:
 _SWITCHES: dict[str, Callable[[Any], None]] = {
     'numpy': wide_numpy.switch_numpy,
     'numpy.ma': wide_numpy.switch_masked,
-    'numpy.random': wide_numpy.switch_random,
+    'numpy.random': wide_random.switch_random,
     'pandas': _switch_pandas,
     'pandas.core.dtypes.common': _switch_pandas_types,
     'scipy.linalg': _switch_linalg,

@@ -6,11 +6,10 @@ Libraries keep 32 bits, because their compiled code expects indices of that size
 
 import functools
 import sys
-from types import MethodType
 from typing import Any
 
 from . import overflow, switches
-from .integer_types import OWN_CODES, WIDE, own_type, returning_int32, wide_operand
+from .integer_types import OWN_CODES, WIDE, own_type, wide_operand
 from .switches import Adapter, Function, Kind, Parameter, Reach, Widening, parameter, switch_method, wrapper
 
 #: Functions that compute in the default type, whichever smaller one they are given.
@@ -39,11 +38,6 @@ _DTYPE_POSITIONS = {'arange': 3, 'fromstring': 1, 'view': 1}
 _ARRAY_METHODS = 'view sum prod cumsum cumprod trace argsort argpartition argmin argmax nonzero'
 #: Objects that make an array of an index, as in `np.mgrid[:3, :3]`.
 _INDEX_TRICKS = {'mgrid', 'ogrid', 'r_', 'c_'}
-#: The methods of random generators that may return the default integer.
-_DRAWS = (
-    *('randint', 'random_integers', 'integers', 'choice', 'permutation', 'permuted', 'binomial', 'multinomial'),
-    *('poisson', 'geometric', 'hypergeometric', 'negative_binomial', 'logseries', 'zipf'),
-)
 
 
 def own_function(function: Function) -> Function:
@@ -143,7 +137,7 @@ def _with_own_types(function: Function, *arguments: Any, **named: Any) -> Any:
     return translated(result) if isinstance(result, numpy.dtype) else result
 
 
-def _accepting_int64(position: int, name: str | None, function: Function) -> Function:
+def accepting_int64(position: int, name: str | None, function: Function) -> Function:
     """Narrows counts or positions, for which NumPy refuses int64 here. The cast checks their range."""
     numpy, operand = sys.modules['numpy'], Parameter(position, name)
 
@@ -175,7 +169,7 @@ def _library_sum(function: Function) -> Function:
 
 def _library_reduction(method: Function) -> Function:
     summing = _library_sum(method)
-    return _accepting_int64(2, 'indices', summing) if method.__name__ == 'reduceat' else summing
+    return accepting_int64(2, 'indices', summing) if method.__name__ == 'reduceat' else summing
 
 
 def is_function_of(package: str, value: object) -> bool:
@@ -257,8 +251,8 @@ def _switch_classes(numpy: Any) -> None:
     for name in 'astype', 'sum', 'prod', 'cumsum', 'cumprod':
         switch_method(numpy.generic, name, own_function)
     for name, position, keyword in ('repeat', 1, 'repeats'), ('choose', 0, None), ('put', 1, 'indices'):
-        switch_method(numpy.ndarray, name, None, functools.partial(_accepting_int64, position, keyword))
-    switch_method(numpy.ndarray, 'searchsorted', own_function, functools.partial(_accepting_int64, 3, 'sorter'))
+        switch_method(numpy.ndarray, name, None, functools.partial(accepting_int64, position, keyword))
+    switch_method(numpy.ndarray, 'searchsorted', own_function, functools.partial(accepting_int64, 3, 'sorter'))
     switch_method(numpy.ufunc, 'outer', own_function)
     for name in _REDUCTIONS:
         switch_method(numpy.ufunc, name, own_function, _library_reduction)
@@ -271,69 +265,3 @@ def _switch_classes(numpy: Any) -> None:
     _switch_vectorize(numpy)
     _switch_limits(numpy)
     _mark_explicit_types(numpy)
-
-
-def _drawing_wide_ranges(randint: Function) -> Function:
-    """Lets `randint`, and so `choice`, draw int64 where 32 bits are too few. Smaller ranges give equal numbers."""
-
-    @functools.wraps(randint)
-    def call(self: Any, low: Any, high: Any = None, size: Any = None, dtype: Any = int) -> Any:
-        try:
-            return randint(self, low, high, size, dtype)
-        except ValueError:
-            if sys.modules['numpy'].dtype(dtype).char != 'l':
-                raise
-        drawn = randint(self, low, high, size, 'int64')
-        return int(drawn) if dtype is int and size is None and not drawn.ndim else drawn
-
-    return call
-
-
-def _checking_saturation(draw: Function) -> Function:
-    """For a distribution without an upper bound, whose compiled code converts a float to C's `long`."""
-
-    @functools.wraps(draw)
-    def call(*arguments: Any, **named: Any) -> Any:
-        drawn = draw(*arguments, **named)
-        if sys.modules['numpy'].any((drawn == sys.maxsize) | (drawn < 0)):
-            overflow.fail(f'integer overflow in {draw.__name__}', sys._getframe(1))
-        return drawn
-
-    return call
-
-
-def _own_draw(draw: Function) -> Function:
-    own, dtype = own_function(draw), parameter(draw, 'dtype')
-
-    def call(*arguments: Any, **named: Any) -> Any:
-        """With `dtype=int`, a single number is a Python integer."""
-        drawn = own(*arguments, **named)
-        is_single = isinstance(drawn, sys.modules['numpy'].integer)
-        return int(drawn) if is_single and dtype.get(arguments, named) is int else drawn
-
-    return wrapper(own, Adapter(dtype, Kind.UNKNOWN, call))
-
-
-def switch_random(random: Any) -> None:
-    legacy, generator = random.RandomState, random.mtrand._rand
-    for_everyone: dict[str, switches.Decorator] = {
-        'randint': _drawing_wide_ranges,
-        'binomial': functools.partial(_accepting_int64, 1, 'n'),
-        'geometric': _checking_saturation,
-        'negative_binomial': _checking_saturation,
-    }
-    for name in _DRAWS:
-        if hasattr(random.Generator, name):
-            switch_method(random.Generator, name, _own_draw)
-        if hasattr(legacy, name):
-            switch_method(legacy, name, _own_draw, for_everyone.get(name))
-            for module in random, random.mtrand:
-                setattr(module, name, getattr(generator, name))
-    switch_method(random.SeedSequence, 'generate_state', returning_int32)
-
-    def attribute(name: str, value: Any) -> tuple[Any, Reach]:
-        if name in _DRAWS and getattr(value, '__self__', None) is generator:
-            return MethodType(vars(legacy)[name].own, generator), Reach.VALUES
-        return value, Reach.NONE
-
-    switches.switch_module(random, attribute)
