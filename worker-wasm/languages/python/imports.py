@@ -62,6 +62,8 @@ def load(spec: ModuleSpec) -> ModuleType:
         linalg_errors.install(module)
     elif spec.name == seeding.NUMPY:
         seeding.seed_numpy()
+    elif location.endswith('.so'):
+        numpy_hooks.hook_extension(module)
     wide_libraries.switch(spec.name, module)
     return module
 

@@ -1,13 +1,14 @@
 """Installation of the loops of `numpy-loops/` in NumPy, when that has been imported."""
 
 import functools
+import sys
 import warnings
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
 from . import overflow
-from .integer_types import EXPLICIT
+from .integer_types import EXPLICIT, WIDE
 
 #: `start.js` writes the variant that this engine can run.
 _LIBRARY = Path(__file__).with_name('numpy-loops.so')
@@ -22,7 +23,9 @@ _FLOAT_UFUNCS = (
     *('add', 'subtract', 'multiply', 'divide', 'absolute', 'negative', 'square', 'sqrt'),
     *('less', 'less_equal', 'greater', 'greater_equal'),
 )
-_CASTS = ('Ll', 'ql', 'Ql', 'fl', 'dl', 'qL', 'QL', 'fL', 'dL')
+_CASTS = ('Il', 'Ll', 'ql', 'Ql', 'fl', 'dl', 'qL', 'QL', 'fL', 'dL')
+#: Those of the casts that are safe on a 64-bit machine.
+_NARROWING_CASTS = ('ql', 'QL', 'Il')
 
 #: The name of a function of the library, and all its arguments except the last.
 type Hook = tuple[str, *tuple[Any, ...]]
@@ -63,21 +66,29 @@ def install(numpy: Any) -> None:
         warnings.warn(problem, RuntimeWarning, stacklevel=1)
 
 
-def _apply(group: Callable[[Any], list[Hook]], numpy: Any) -> bool:
-    """Applies all hooks of a group, or none."""
+def hook_extension(module: object) -> None:
+    """Hooks the ufuncs of a compiled module that has just been imported."""
+    if applied and (core := sys.modules.get('numpy._core._multiarray_umath')):
+        for hook in _narrowing_hooks(core, module):
+            _call(hook, changes=True)
+
+
+def _call(hook: Hook, changes: bool) -> bool:
     import ctypes
 
-    def call(hook: Hook, changes: bool) -> bool:
-        function = library()[hook[0]]
-        function.restype = ctypes.c_bool
-        arguments = [it if isinstance(it, ctypes.c_void_p) else ctypes.py_object(it) for it in hook[1:]]
-        return bool(function(*arguments, changes))
+    function = library()[hook[0]]
+    function.restype = ctypes.c_bool
+    arguments = [it if isinstance(it, ctypes.c_void_p) else ctypes.py_object(it) for it in hook[1:]]
+    return bool(function(*arguments, changes))
 
+
+def _apply(group: Callable[[Any], list[Hook]], numpy: Any) -> bool:
+    """Applies all hooks of a group, or none."""
     try:
         hooks = group(numpy)
-        if not all(call(hook, changes=False) for hook in hooks):
+        if not all(_call(hook, changes=False) for hook in hooks):
             return False
-        if not all(call(hook, changes=True) for hook in hooks):
+        if not all(_call(hook, changes=True) for hook in hooks):
             return False
     except Exception:  # An unknown build can fail in any way, and must still be importable.
         return False
@@ -85,12 +96,17 @@ def _apply(group: Callable[[Any], list[Hook]], numpy: Any) -> bool:
     return True
 
 
+def _pointer_in(capsule: object) -> Any:
+    import ctypes
+
+    signature = ctypes.PYFUNCTYPE(ctypes.c_void_p, ctypes.py_object, ctypes.c_char_p)
+    return ctypes.c_void_p(signature(('PyCapsule_GetPointer', ctypes.pythonapi))(capsule, None))
+
+
 def c_api(numpy: Any) -> Any:
     import ctypes
 
-    core = numpy._core._multiarray_umath
-    pointer_in = ctypes.PYFUNCTYPE(ctypes.c_void_p, ctypes.py_object, ctypes.c_char_p)
-    api = ctypes.c_void_p(pointer_in(('PyCapsule_GetPointer', ctypes.pythonapi))(core._ARRAY_API, None))
+    api = _pointer_in(numpy._core._multiarray_umath._ARRAY_API)
     abi_version = ctypes.PYFUNCTYPE(ctypes.c_uint)(ctypes.cast(api, ctypes.POINTER(ctypes.c_void_p))[0])
     if abi_version() != _ABI_VERSION:
         raise ValueError('another ABI')
@@ -106,7 +122,20 @@ def _overflow_hooks(numpy: Any) -> list[Hook]:
     hooks += [('hook_ufunc', getattr(core, name), dtype(code)) for name in _INTEGER_UFUNCS for code in _INTEGERS]
     for source, target in (map(dtype, codes) for codes in _CASTS):
         hooks.append(('hook_cast', core._get_castingimpl(type(source), type(target)), source, target))
-    return hooks
+    for source, target in (map(dtype, codes) for codes in _NARROWING_CASTS):
+        hooks.append(('hook_narrowing_cast', core._get_castingimpl(type(source), type(target))))
+    return hooks + _narrowing_hooks(core, core)
+
+
+def _narrowing_hooks(core: Any, module: object) -> list[Hook]:
+    """Finds the module's ufuncs that have a loop for C's `long`, but not the same for `int64`."""
+
+    def lacks_wide_loop(ufunc: Any) -> bool:
+        inputs = {it.partition('->')[0] for it in ufunc.types}
+        return not {it.translate(str.maketrans(WIDE)) for it in inputs} <= inputs
+
+    ufuncs = [it for it in getattr(module, '__dict__', {}).values() if type(it) is type(core.add)]
+    return [('hook_narrowing', _pointer_in(core._UFUNC_API), it) for it in ufuncs if lacks_wide_loop(it)]
 
 
 def _product_hooks(numpy: Any) -> list[Hook]:

@@ -68,8 +68,9 @@ def _own_ufunc(ufunc: Any) -> Function:
     numpy = sys.modules['numpy']
 
     def call(*arguments: Any, **named: Any) -> Any:
-        if isinstance(arguments[0], list | tuple | range):
-            return ufunc(wide_operand(arguments[0]), *arguments[1:], **named)
+        for at, operand in enumerate(arguments[: ufunc.nin]):
+            if isinstance(operand, list | tuple | range):
+                return ufunc(*arguments[:at], wide_operand(operand), *arguments[at + 1 :], **named)
         if 'dtype' not in named:  # All operands are booleans or Python integers.
             arguments = tuple(numpy.int64(it) if type(it) is int else it for it in arguments)
         return ufunc(*arguments, **named)
@@ -221,6 +222,17 @@ def _switch_limits(numpy: Any) -> None:
     numpy.iinfo.__init__ = initialize
 
 
+def _switch_subtypes(numpy: Any) -> None:
+    """Makes `int64` a subtype of `int` in libraries too. `operators.rs` does the same for `==`."""
+    original = numpy.issubdtype
+
+    @functools.wraps(original)
+    def issubdtype(arg1: Any, arg2: Any) -> Any:
+        return original(arg1, arg2) or (arg2 is int and original(arg1, numpy.int64))
+
+    numpy.issubdtype = issubdtype
+
+
 def _mark_explicit_types(numpy: Any) -> None:
     """Makes C's `int` the type of data that arrives as `int32`: by that name in a pickle, or in a `.npy` file."""
     numpy.sctypeDict.update(int32=numpy.intc, uint32=numpy.uintc)
@@ -264,4 +276,5 @@ def _switch_classes(numpy: Any) -> None:
     numpy._core.arrayprint._typelessdata.append(numpy.int64)
     _switch_vectorize(numpy)
     _switch_limits(numpy)
+    _switch_subtypes(numpy)
     _mark_explicit_types(numpy)

@@ -185,7 +185,8 @@ pub(crate) struct ArrayMethod {
     _name: *const c_char,
     pub(crate) inputs: c_int,
     pub(crate) outputs: c_int,
-    _casting: c_int,
+    /// For a cast, the strictest `NPY_CASTING` that allows it.
+    pub(crate) casting: c_int,
     pub(crate) flags: c_int,
     _resolution: [usize; 5],
     /// Strided and contiguous, each aligned and unaligned.

@@ -19,7 +19,7 @@ use crate::integers::{
 };
 use crate::number::Complex;
 use crate::overflow::{self, Integer};
-use crate::{casts, elementwise, product, promotion, scalars, sort};
+use crate::{casts, elementwise, narrowing, product, promotion, scalars, sort};
 
 /// `NPY_METH_REQUIRES_PYAPI`: NumPy looks for an exception after the loop.
 const MAY_RAISE: c_int = 1;
@@ -27,6 +27,8 @@ const MAY_RAISE: c_int = 1;
 const GET_DTYPE_FUNCTIONS: usize = 365;
 const DOT_FUNCTION: usize = 27;
 const SORT_FUNCTION: usize = 33;
+/// The position of `PyUFunc_DefaultTypeResolver` in NumPy's C API for ufuncs.
+const DEFAULT_RESOLVER: usize = 39;
 /// The position of `NPY_DT_setitem` among the slots of a dtype's class.
 const SET_ITEM_SLOT: usize = 6;
 
@@ -248,7 +250,7 @@ unsafe extern "C" fn hook_cast(
     apply: bool,
 ) -> bool {
     let wrap = match (from.number, to.number) {
-        (ULONG, LONG) => casts::wrap::<u32, i32>,
+        (UINT | ULONG, LONG) => casts::wrap::<u32, i32>,
         (LONGLONG, LONG) => casts::wrap::<i64, i32>,
         (ULONGLONG, LONG) => casts::wrap::<u64, i32>,
         (FLOAT, LONG) => casts::wrap::<f32, i32>,
@@ -334,4 +336,22 @@ unsafe extern "C" fn hook_promotion(
 ) -> bool {
     is::<Ufunc>(&ufunc.head, c"numpy.ufunc")
         && (!apply || ufunc.type_resolver.is_null() || promotion::wrap(ufunc, [signed, unsigned]))
+}
+
+/// Notes a cast that is safe only where C's `long` has 64 bits.
+#[unsafe(no_mangle)]
+unsafe extern "C" fn hook_narrowing_cast(cast: &BoundArrayMethod, apply: bool) -> bool {
+    is::<BoundArrayMethod>(&cast.head, c"numpy._BoundArrayMethod")
+        && is_method(&*cast.method, 1)
+        && (!apply || narrowing::add_cast(cast.method))
+}
+
+/// Makes a ufunc choose its loop as if those casts were safe. One with a resolver of its own is left to that.
+#[unsafe(no_mangle)]
+unsafe extern "C" fn hook_narrowing(api: *const Function, ufunc: &mut Ufunc, apply: bool) -> bool {
+    let is_known = is::<Ufunc>(&ufunc.head, c"numpy.ufunc");
+    if is_known && apply && ufunc.type_resolver == *api.add(DEFAULT_RESOLVER) {
+        narrowing::wrap(ufunc);
+    }
+    is_known
 }

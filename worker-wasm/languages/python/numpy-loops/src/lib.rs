@@ -31,6 +31,7 @@ mod integers;
 mod kinds;
 mod lookups;
 mod matrix;
+mod narrowing;
 mod number;
 mod operators;
 mod overflow;

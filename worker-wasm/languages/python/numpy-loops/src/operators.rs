@@ -133,6 +133,9 @@ unsafe extern "C" fn subscript(array: *mut Object, index: *mut Object) -> *mut O
 }
 
 /// Makes `dtype == int` mean `dtype == np.int64`, for the class of one dtype.
+///
+/// That holds in libraries too, which compare for the user, as in `frame.dtypes == int`, or to convert integers to
+/// floats. Their own default integer still equals `int`.
 #[unsafe(no_mangle)]
 unsafe extern "C" fn switch_comparison(dtype: &Dtype) {
     let original = replace(&mut (*dtype.head.class).compare, compare_dtypes as Function);
@@ -147,7 +150,7 @@ unsafe extern "C" fn compare_dtypes(
     let original = transmute::<Function, Compare>(COMPARE_DTYPES.0.get());
     let is_name = other == (&raw mut abi::PyLong_Type).cast()
         || (*other).class == &raw mut abi::PyUnicode_Type;
-    if !is_name || !is_own_code() {
+    if !is_name {
         return original(dtype, other, operation);
     }
     let own = own_type(other);

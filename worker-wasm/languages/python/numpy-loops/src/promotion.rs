@@ -11,7 +11,7 @@ use core::slice;
 use crate::abi::number::{BOOL, INT, LONG, UINT, ULONG};
 use crate::abi::{self, Array, Dtype, Function, Global, Object, Ufunc};
 
-type Resolver =
+pub(crate) type Resolver =
     unsafe extern "C" fn(*const Ufunc, c_int, *const &Array, *mut Object, *mut *mut Dtype) -> c_int;
 
 /// `NPY_ARRAY_WAS_PYTHON_INT`: the operand adopts the type of the others.

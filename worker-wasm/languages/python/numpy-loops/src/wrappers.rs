@@ -187,13 +187,12 @@ unsafe fn is_triggered(wrapper: &Wrapper, arguments: &Arguments<'_>) -> bool {
         return false;
     };
     let kind = kind_of(arguments.values[index]) & wrapper.triggers;
-    // Beside any other operand, as in `maximum(0, values)`, these do not lead to the default type.
-    let is_weak = |kind| kind & (WEAK | BOOLEAN) != 0;
+    // Beside an array, as in `maximum(0, values)`, these do not lead to the default type.
     kind != 0
-        && (!is_weak(kind)
+        && (kind & (WEAK | BOOLEAN) == 0
             || arguments.values[..arguments.positional]
                 .iter()
-                .all(|&it| is_weak(kind_of(it))))
+                .all(|&it| kind_of(it) & (WEAK | BOOLEAN | SEQUENCE) != 0))
 }
 
 /// Makes a call whose argument at `index` names the type of the result.
