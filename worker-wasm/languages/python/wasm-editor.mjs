@@ -100,8 +100,13 @@ export class Editor {
   addFunction(type, body, name) {
     const index = this.importedFunctions + this.append(FUNCTION, leb(type));
     this.bodies.push(body);
-    if (name) this.append(EXPORT, [...sized(Buffer.from(name)), 0, ...leb(index)]);
+    if (name) this.exportFunction(index, name);
     return index;
+  }
+
+  /** @type {(index: number, name: string) => void} */
+  exportFunction(index, name) {
+    this.append(EXPORT, [...sized(Buffer.from(name)), 0, ...leb(index)]);
   }
 
   /** @type {(name: string, value?: number) => number[]} Adds a mutable `i32`, and returns its encoded index. */

@@ -26,5 +26,7 @@ export async function start(folder, module) {
   const python = await loadPython(pyodideFiles(folder, readFileSync(module)), { stdout() {} });
   const guardStack = new Function(`${source('../../../../worker-wasm/languages/python/stack.js')}\nreturn guardStack;`)();
   guardStack(python, exports, false);
+  // This selects CPython's own collector, which all variants have. See `generations.rs`.
+  python.runPython('import gc; gc.set_threshold(2000, 10, -1); gc.collect()');
   return { python, exports };
 }

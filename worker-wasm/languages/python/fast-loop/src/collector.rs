@@ -3,7 +3,7 @@
 use crate::cpython::{Collector, Links, Object, interpreter};
 use crate::references::require;
 
-const FLAGS: usize = 0b11;
+pub(crate) const FLAGS: usize = 0b11;
 /// The flag of `Links::previous` that an untracked object keeps.
 const IS_FINALISED: usize = 0b01;
 

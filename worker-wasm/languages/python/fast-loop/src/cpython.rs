@@ -33,6 +33,7 @@ exported! {
     TRUE: *mut Object = "_Py_TrueStruct";
     FALSE: *mut Object = "_Py_FalseStruct";
 
+    BOOL: *const Type = "PyBool_Type";
     BOUND_METHOD: *const Type = "PyMethod_Type";
     BUILTIN_FUNCTION: *const Type = "PyCFunction_Type";
     BUILTIN_METHOD: *const Type = "PyMethodDescr_Type";
@@ -649,10 +650,23 @@ pub(crate) struct Collector {
     /// CPython asks for a collection once `young_count` exceeds this.
     pub(crate) young_threshold: i32,
     pub(crate) young_count: i32,
-    _older: Skipped<96>,
+    /// The old objects that the present scan has visited, and the others. `visited_space` is the index of the former.
+    pub(crate) old: [Generation; 2],
+    _permanent_and_statistics: Skipped<52>,
+    pub(crate) is_collecting: i32,
+    _lists: Skipped<8>,
     pub(crate) tracked_count: i32,
-    _work: Skipped<4>,
+    /// A full collection clears it.
+    pub(crate) work_to_do: i32,
     pub(crate) visited_space: usize,
+}
+
+/// `struct gc_generation`.
+#[repr(C)]
+pub(crate) struct Generation {
+    pub(crate) head: Links,
+    pub(crate) threshold: i32,
+    pub(crate) count: i32,
 }
 
 /// `struct type_cache_entry`: what a name means in the type with this version.

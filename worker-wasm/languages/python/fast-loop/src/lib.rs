@@ -39,6 +39,7 @@ mod deallocation;
 mod dispatch;
 mod frames;
 mod free_lists;
+mod generations;
 mod generators;
 mod hash_tables;
 mod instances;
@@ -53,6 +54,7 @@ mod references;
 mod sequences;
 mod slices;
 mod strings;
+mod sums;
 mod variables;
 
 #[cfg(target_family = "wasm")]
