@@ -26,8 +26,10 @@ use crate::tools::{files_in, read, run, rustc};
 use module::Module;
 
 /// The scripts in the runtime's directory on which the module depends.
-const SCRIPTS: [&str; 9] = [
+const SCRIPTS: [&str; 11] = [
     "guard.mjs",
+    "high-addresses.mjs",
+    "internals.mjs",
     "linking.mjs",
     "loader.mjs",
     "pauses.mjs",

@@ -225,8 +225,10 @@ class Command {
     this.ending = { imports: [], searched: [] };
     try {
       if (module._PyObject_CallNoArgs(entry) === 0) {
+        const isFull = module._PyErr_ExceptionMatches(module.HEAPU32[module._PyExc_MemoryError / 4]) !== 0;
         module._PyErr_Clear();
-        this.ending.failure = `!${JSON.stringify(['RuntimeError: the script has broken what runs it', 'job.py:'])}`;
+        const error = isFull ? [`MemoryError: ${OUT_OF_MEMORY}`, ''] : ['RuntimeError: the script has broken what runs it', 'job.py:'];
+        this.ending.failure = `!${JSON.stringify(error)}`;
       }
       if (this.ending.hasFinalizers) module._Py_FinalizeEx();
       module._fflush(0);

@@ -4,6 +4,7 @@
 // Pyodide's loader as the build runs it in Node: patched, and with the same behaviour on every machine.
 import { readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
+import { UNSIGNED_ADDRESSES } from './high-addresses.mjs';
 import { FASTER_LINKING, PROCESS_HOOKS, SNAPSHOT_HOOKS } from './linking.mjs';
 import { EXPOSED_TRAMPOLINE } from './stack-guards.mjs';
 
@@ -29,7 +30,7 @@ function replaceOnce(text, [from, to]) {
 export function pyodideFiles(folder, interpreter) {
   const text = (/** @type {string} */ name) => readPyodide(folder, name).toString();
   // `new Function` takes no module.
-  const factory = [['export default', 'return'], EXPOSED_TRAMPOLINE, ...FASTER_LINKING, ...SNAPSHOT_HOOKS, ...PROCESS_HOOKS]
+  const factory = [['export default', 'return'], EXPOSED_TRAMPOLINE, ...FASTER_LINKING, ...SNAPSHOT_HOOKS, ...PROCESS_HOOKS, ...UNSIGNED_ADDRESSES]
     .reduce(replaceOnce, text('pyodide.asm.mjs').replaceAll('import.meta.url', '""'));
   const { info } = JSON.parse(text('pyodide-lock.json'));
   return {

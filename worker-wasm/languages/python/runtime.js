@@ -61,6 +61,13 @@ function saveCheckpoint(host, encode) {
   }
 }
 
+/** As in `adapter.py`. It is for an interpreter that is too full to describe its own `MemoryError`. */
+const OUT_OF_MEMORY = 'the device has no more memory for this: keep less at a time, or give each run less to do';
+
+/** Names the cause if a `MemoryError` has ended the interpreter. The pool then tries the shard with more memory. */
+const withCause = (/** @type {any} */ error) =>
+  (error?.type === 'MemoryError' ? Object.assign(new Error(OUT_OF_MEMORY), { name: 'MemoryError' }) : error);
+
 class Interpreter {
   /** @type {LoadedProgram[]} Most recently used first. */
   programs = [];
@@ -280,7 +287,7 @@ function createRuntime(boot, variant, host) {
         if (isCommand) command = new Command(interpreter, entropy, host, job.files);
       } catch (error) {
         return () => {
-          throw error;
+          throw withCause(error);
         };
       }
       current = interpreter;
@@ -288,14 +295,18 @@ function createRuntime(boot, variant, host) {
       let isLoaded = true;
       return (item, index, units, offset) => {
         current = undefined;
-        if (!isLoaded) {
-          loadProgram(interpreter, job);
-          host.restartClock();
+        try {
+          if (!isLoaded) {
+            loadProgram(interpreter, job);
+            host.restartClock();
+          }
+          const answer = command?.run(item ?? '') ?? interpreter.run(item, index, units, offset);
+          isLoaded = taskLimit?.count() !== true;
+          current = interpreter;
+          return answer;
+        } catch (error) {
+          throw withCause(error);
         }
-        const answer = command?.run(item ?? '') ?? interpreter.run(item, index, units, offset);
-        isLoaded = taskLimit?.count() !== true;
-        current = interpreter;
-        return answer;
       };
     },
 
