@@ -74,7 +74,7 @@ export const program = (name) => readFileSync(join(import.meta.dirname, name), '
  * @param {string[]} args
  */
 export function nativeResult(name, ...args) {
-  return JSON.parse(execFileSync(nativePython, [join(import.meta.dirname, name), ...args], { encoding: 'utf8' }));
+  return JSON.parse(execFileSync(nativePython, [join(import.meta.dirname, name), ...args], { encoding: 'utf8', maxBuffer: Infinity }));
 }
 
 /**

@@ -53,6 +53,13 @@ np.random.seed(1); np.random.randint(9, size=2), np.random.randint(2**40), np.ra
 r = np.random.RandomState(1); r.poisson(6e4, 2) ** 2, r.binomial(np.array([9, 5]), 0.5), r.randint(9, size=2, dtype='i4')
 r = np.random.default_rng(1); r.integers(2**40, dtype=int), r.permutation(3), r.choice([1, 2], 2), r.choice(9, 2, False)
 np.random.default_rng(1).integers(2**32, size=2, dtype=np.uint32) * 99, np.random.SeedSequence(1).generate_state(2) * 99
+r = np.random.default_rng(1); r.choice(2**32 - 1, 3, False), r.choice(10**15, replace=False), r.choice(2**40, (1, 2), False, shuffle=False), r.random()
+np.random.seed(1); np.random.zipf(1.05, 9), np.random.zipf(1.05), np.random.zipf([1.05, 2]), np.random.RandomState(1).tomaxint(2), np.random.rand()
+np.power(10, range(12)), np.maximum(0, [np.float32(1)]), np.ldexp(1.5, np.arange(3)), np.ldexp(1.5, np.arange(3, dtype=np.uint32))
+[in_library('[a.dtype == int, a.dtype != "int", np.issubdtype(a.dtype, int)]', np.ones(1, it)) for it in (int, 'i4', float)]
+[sum([it] + [0.1] * 1000) for it in (3_000_000_000, -(2**63), 2**63, True)], sum([0.1] * 1000, start=2**40), sum([2**30] * 3 + [0.1] * 1000, 5)
+sum([2**62] * 3 + [-(2**62)] * 3 + [0.1] * 10), sum(iter([2**40, 2**70, 1])), sum([2**40, np.int8(1).item(), np.arange(2)]), sum(()), sum([[1]], [])
+n = [2**40, 0.5, 0.25]; sum(type('Once', (), {'__iter__': lambda _: type('Next', (), {'__next__': lambda _, it=iter(n): next(it)})()})())
 """
 LIBRARIES = """
 pd.Series([3.4e9]).astype(int), pd.Series([1], dtype=int), pd.DataFrame({'a': [1e10]}).astype({'a': 'int'})['a']
@@ -64,6 +71,8 @@ signal.convolve2d([[2**30, 1]], [[4]]), signal.correlate2d(np.ones((1, 2), 'u1')
 ndimage.convolve([2**30, 1], [4]), ndimage.correlate1d(input=[2**30], weights=[4]), ndimage.label([1, 0, 1])[0]
 csgraph.connected_components(np.eye(2))[1], pd.to_datetime(pd.Series(['2020-01-01'])).dt.year * 2**21
 linalg.toeplitz([2**30, 1]) * 4, linalg.hadamard(2) << 40, sparse.csr_array(np.full((3, 3), 2**30, 'i4')).sum()
+f = pd.DataFrame({'a': [1], 'b': [0.5], 'c': np.ones(1, 'i4')}); f.dtypes == int, f.dtypes != 'int', f.dtypes.eq(int), f.dtypes == np.int_, f.select_dtypes(int).shape
+n = np.arange(20, 61, 20); special.eval_laguerre(n, 30.0).round(3), special.eval_hermite(n // 20, 2), special.eval_laguerre(pd.Series(n), 30.0).round(3)
 signal.peak_prominences([0, 2, 0], np.array([1]))[0]
 m = sparse.csr_array([[2**30, 0], [1, 2]]); (m @ m).toarray(), m.sum(), sparse.eye_array(1, dtype=int).toarray()
 sparse.coo_array(([2**30] * 3, ([0] * 3, [0] * 3))).tocsr().toarray(), sparse.csr_array([[1e10]]).astype(int).toarray()
@@ -105,6 +114,11 @@ def library(numbers):
     return vars(np)['array']([it % 2**31 for it in numbers])
 
 
+def in_library(source, array):
+    """Evaluates an expression of `a` as code of a library."""
+    return eval(source, {'__name__': 'library', '__file__': np.__file__, 'np': np, 'a': array})
+
+
 def described(value):
     if isinstance(value, tuple | list):
         return [*map(described, value)]
@@ -116,7 +130,7 @@ def described(value):
 
 
 def evaluated(line, modules):
-    names = {'np': np, 'copy': copy, 'io': io, 'pickle': pickle, 'library': library, **modules}
+    names = {'np': np, 'copy': copy, 'io': io, 'pickle': pickle, 'library': library, 'in_library': in_library, **modules}
     statements, _, last = line.rpartition('; ')
     try:
         with getattr(sys.modules.get('_cluster.overflow'), 'Guard', warnings.catch_warnings)():
@@ -137,7 +151,7 @@ def run(group):
         lines = NUMPY.strip().splitlines()
     else:
         lines = LIBRARIES.strip().splitlines()
-        modules = {it: importlib.import_module(f'scipy.{it}') for it in ('linalg', 'ndimage', 'signal', 'sparse')}
+        modules = {it: importlib.import_module(f'scipy.{it}') for it in ('linalg', 'ndimage', 'signal', 'sparse', 'special')}
         modules |= {'pd': importlib.import_module('pandas'), 'csgraph': importlib.import_module('scipy.sparse.csgraph')}
     return {line: evaluated(line, modules) for line in lines}
 

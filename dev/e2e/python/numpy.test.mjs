@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { job, nativeResult, numpyFromPypi, program, startExecutor, wheels } from './executor.mjs';
+import { assertSweep } from './sweep.mjs';
 
 const files = wheels('numpy');
 // Later executors start from this bytecode.
@@ -19,7 +20,7 @@ async function assertSameBits({ call }, installed = files) {
 async function assertNativeIntegers({ call }, group, installed = files) {
   const results = await call(job(program('integers.py'), { files: installed, args: { group } }));
   const native = nativeResult('integers.py', group);
-  const failed = Object.keys(native).filter((line) => line.includes('library(') && results[line] === 'overflow of 32 bits');
+  const failed = Object.keys(native).filter((line) => /\blibrary\(/.test(line) && results[line] === 'overflow of 32 bits');
   assert.deepEqual(results, { ...native, ...Object.fromEntries(failed.map((line) => [line, results[line]])) });
   assert.ok(failed.length < Object.keys(native).length / 10);
   if (group !== 'random') assert.deepEqual(Object.values(native).filter((it) => /^\w+Error$/.test(it)), []);
@@ -38,6 +39,10 @@ test("the user's code has the integers of a 64-bit machine", async () => {
   await assertNativeIntegers(executor, 'numpy');
   await assertNativeIntegers(executor, 'random');
   await assertNativeIntegers(executor, 'libraries', wheels('numpy', 'scipy', 'pandas', 'python_dateutil', 'six', 'pytz'));
+});
+
+test('a sample of all ufuncs and random draws gives the results of a 64-bit machine', async () => {
+  await assertSweep(await startExecutor(cache), 'sample', 1500);
 });
 
 test("an overflow of a library's integers is an error", async () => {

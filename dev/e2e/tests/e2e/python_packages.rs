@@ -164,6 +164,11 @@ fn numpy_loops_pass_their_tests_in_node() -> Result<()> {
 }
 
 #[test]
+fn memory_passes_its_tests_in_node() -> Result<()> {
+    test_in_node("dev/e2e/python/memory.test.mjs")
+}
+
+#[test]
 fn snapshots_pass_their_tests_in_node() -> Result<()> {
     test_in_node("dev/e2e/python/snapshots.test.mjs")
 }
@@ -177,6 +182,13 @@ mod builders {
     #[test]
     fn bundle_does_not_depend_on_the_nodejs_version_that_builds_it() -> anyhow::Result<()> {
         super::test_in_node("dev/e2e/python/builders.test.mjs")
+    }
+}
+
+mod sweep {
+    #[test]
+    fn whole_libraries_take_integers_as_on_a_64_bit_machine() -> anyhow::Result<()> {
+        super::test_in_node("dev/e2e/python/sweep.test.mjs")
     }
 }
 
