@@ -71,7 +71,7 @@ signal.convolve2d([[2**30, 1]], [[4]]), signal.correlate2d(np.ones((1, 2), 'u1')
 ndimage.convolve([2**30, 1], [4]), ndimage.correlate1d(input=[2**30], weights=[4]), ndimage.label([1, 0, 1])[0]
 csgraph.connected_components(np.eye(2))[1], pd.to_datetime(pd.Series(['2020-01-01'])).dt.year * 2**21
 linalg.toeplitz([2**30, 1]) * 4, linalg.hadamard(2) << 40, sparse.csr_array(np.full((3, 3), 2**30, 'i4')).sum()
-f = pd.DataFrame({'a': [1], 'b': [0.5], 'c': np.ones(1, 'i4')}); f.dtypes == int, f.dtypes != 'int', f.dtypes.eq(int), f.dtypes == np.int_, f.select_dtypes(int).shape
+f = pd.DataFrame({'a': [1], 'b': [0.5], 'c': np.ones(1, 'i4')}); f.dtypes == int, f.dtypes != 'int', f.dtypes.eq(int), f.dtypes == np.int_, [list(f.select_dtypes(*it)) for it in ([int], [None, ['int']], ['int32'], [np.int_])]
 n = np.arange(20, 61, 20); special.eval_laguerre(n, 30.0).round(3), special.eval_hermite(n // 20, 2), special.eval_laguerre(pd.Series(n), 30.0).round(3)
 signal.peak_prominences([0, 2, 0], np.array([1]))[0]
 m = sparse.csr_array([[2**30, 0], [1, 2]]); (m @ m).toarray(), m.sum(), sparse.eye_array(1, dtype=int).toarray()

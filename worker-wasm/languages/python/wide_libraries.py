@@ -50,7 +50,23 @@ def _switch_pandas_types(common: Any) -> None:
     common.pandas_dtype = _taking_own_types(common.pandas_dtype)
 
 
+def _selecting_int32(select: Function) -> Function:
+    """For pandas, `int` includes `int32`. It names that type as C's `long`, and so would miss the user's columns."""
+    numpy, is_list_like = sys.modules['numpy'], sys.modules['pandas'].api.types.is_list_like
+
+    def completed(types: Any) -> Any:
+        types = [*types] if is_list_like(types) else [] if types is None else [types]
+        return [*types, numpy.intc] if any(it is int or (type(it) is str and it == 'int') for it in types) else types
+
+    @functools.wraps(select)
+    def call(self: Any, include: Any = None, exclude: Any = None) -> Any:
+        return select(self, completed(include), completed(exclude))
+
+    return call
+
+
 def _switch_pandas(pandas: Any) -> None:
+    pandas.DataFrame.select_dtypes = _selecting_int32(pandas.DataFrame.select_dtypes)
     for kind in pandas.Series, pandas.DataFrame, pandas.Index:
         switch_method(kind, 'to_numpy', _taking_own_types)
     nanops = pandas.core.nanops
