@@ -1,6 +1,7 @@
 //! The programs that the pages load, compiled.
 
 use std::path::{Path, PathBuf};
+use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 use build_pages::{Mode, WASM_FEATURES, WASM_TARGET, inner_cargo};
@@ -27,14 +28,19 @@ pub(crate) fn programs(
         "--package=client-wasm",
         "--package=unpacker",
     ];
-    compile(root, target, profile, &packages)?;
+    let status = cargo(root, target, profile).args(packages).status();
+    ensure!(
+        status.context("cannot start cargo")?.success(),
+        "the programs of the pages cannot be compiled"
+    );
     let directory = target.join(WASM_TARGET).join(directory);
     Ok(PROGRAMS
         .map(|(name, file)| (name, directory.join(file).with_extension("wasm")))
         .into())
 }
 
-fn compile(root: &Path, target: &Path, profile: &str, packages: &[&str]) -> Result<()> {
+/// Returns the command that compiles packages for browsers. The caller names them.
+pub(crate) fn cargo(root: &Path, target: &Path, profile: &str) -> Command {
     let mut flags = remapped_paths(root, profile);
     flags.extend(WASM_FEATURES.map(String::from));
     let mut cargo = inner_cargo();
@@ -43,15 +49,9 @@ fn compile(root: &Path, target: &Path, profile: &str, packages: &[&str]) -> Resu
         .args(["--profile", profile])
         .arg("--target-dir")
         .arg(target)
-        .args(packages)
-        .env("CARGO_ENCODED_RUSTFLAGS", flags.join("\u{1f}"));
-    let status = cargo.current_dir(root).status();
-    let status = status.context("cannot start cargo")?;
-    ensure!(
-        status.success(),
-        "the programs of the pages cannot be compiled"
-    );
-    Ok(())
+        .env("CARGO_ENCODED_RUSTFLAGS", flags.join("\u{1f}"))
+        .current_dir(root);
+    cargo
 }
 
 /// Returns rustc flags that keep the build machine's paths out of the served panic messages.

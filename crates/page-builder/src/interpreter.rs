@@ -1,5 +1,5 @@
 //! The build of Python's interpreter: Pyodide's module with stack guards, pauses, the crate `fast-loop`, and the changes
-//! that a training run suggests.
+//! that a training run suggests, and the translator of its compiler.
 //!
 //! The steps are described in `worker-wasm/languages/README.md`. The modules here read and write WebAssembly through
 //! wasmparser and wasm-encoder.
@@ -12,6 +12,7 @@ mod pinned;
 mod profile;
 #[cfg(test)]
 mod tests;
+mod translator;
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -62,12 +63,15 @@ pub(crate) fn inputs(root: &Path, sources: &Path) -> Result<Vec<PathBuf>> {
     let own = root.join("crates/page-builder/src/interpreter");
     let mut paths = SCRIPTS.map(|name| sources.join(name)).to_vec();
     paths.extend(files_in(&sources.join("fast-loop/src"))?);
+    paths.extend(files_in(&sources.join("compiler/src"))?);
+    paths.extend([sources.join("compiler/Cargo.toml"), root.join("Cargo.lock")]);
     paths.extend(files_in(&own)?);
     paths.push(own.with_extension("rs"));
     Ok(paths)
 }
 
-/// Writes `interpreter.wasm` into `directory`, which has Pyodide in its `node_modules`, unless that is up to date.
+/// Writes `interpreter.wasm` and `translator.wasm` into `directory`, which has Pyodide in its `node_modules`, unless
+/// they are up to date.
 pub(crate) fn build(root: &Path, sources: &Path, directory: &Path) -> Result<()> {
     let original = read(&directory.join("node_modules/pyodide/pyodide.asm.wasm"))?;
     ensure!(
@@ -95,6 +99,7 @@ pub(crate) fn build(root: &Path, sources: &Path, directory: &Path) -> Result<()>
     run(&mut node("guard.mjs"))?;
     let guarded = read(&directory.join("guarded.wasm"))?;
     let mut module = Module::parse(&guarded)?;
+    translator::build(root, &module, directory)?;
     let crate_root = sources.join("fast-loop");
     let library = compile(
         &crate_root,
@@ -119,6 +124,12 @@ pub(crate) fn build(root: &Path, sources: &Path, directory: &Path) -> Result<()>
     Ok(fs::write(stamp, key)?)
 }
 
+/// Returns the environment variables from which `cpython.rs` takes the addresses of Pyodide's data.
+fn symbols<'a>(pyodide: &Module<'a>) -> impl Iterator<Item = (&'a str, String)> {
+    let symbols = (pyodide.addresses()).filter(|(name, _)| name.contains("Py"));
+    symbols.map(|(name, address)| (name, address.to_string()))
+}
+
 /// Compiles the crate at `root` for `pyodide`, with its own data at the address `data`.
 fn compile(
     root: &Path,
@@ -128,7 +139,6 @@ fn compile(
     directory: &Path,
 ) -> Result<Vec<u8>> {
     let library = std::path::absolute(directory.join("fast-loop.wasm"))?;
-    let symbols = (pyodide.addresses()).filter(|(name, _)| name.contains("Py"));
     let mut command = rustc();
     // The relative path keeps the build machine's directories out of the module.
     command
@@ -138,7 +148,7 @@ fn compile(
         .args(WASM_FEATURES)
         .args(flags)
         .arg(format!("-Clink-arg=--global-base={data}"))
-        .envs(symbols.map(|(name, address)| (name, address.to_string())));
+        .envs(symbols(pyodide));
     run(command.arg("-o").arg(&library)).context("fast-loop cannot be compiled")?;
     read(&library)
 }

@@ -169,6 +169,7 @@ class InterpreterImage {
     this.memory = memory;
     this.globals = STACK_GLOBALS.map((name) => mainSymbols(module)[name]).map((global) => ({ global, value: global.value }));
     this.restoreReferences = keepReferences(module);
+    this.restoreCompiledCode = python.compiler.keep();
     this.lent = new LentObjects(module);
     this.linker = new LinkerJournal(module);
     this.files = new FileJournal(python);
@@ -179,6 +180,7 @@ class InterpreterImage {
     this.lent.revoke();
     this.memory.restore();
     this.restoreReferences();
+    this.restoreCompiledCode();
     this.linker.rollBack();
     this.files.rollBack();
   }

@@ -1,5 +1,5 @@
 // Makes what executors start Python from: `node prepare.mjs FOLDER QUALITY MODULE…` writes FOLDER/python.pack. FOLDER
-// holds `node_modules`, `interpreter.wasm` and the compiled `numpy-loops`. Each MODULE is a file that the Python client
+// holds `node_modules`, `interpreter.wasm`, `translator.wasm` and the compiled `numpy-loops`. Each MODULE is a file that the Python client
 // sends to devices. The pack has its bytecode, and those of the value format and of the check for state also
 // join the modules of this directory.
 //
@@ -26,7 +26,7 @@ const { info } = JSON.parse(read('pyodide-lock.json'));
 const modules = readdirSync(new URL('.', import.meta.url)).filter((name) => name.endsWith('.py')).sort();
 const files = {
   ...pyodideFiles(folder, readFileSync(join(folder, 'interpreter.wasm'))),
-  ...Object.fromEntries(['numpy-loops.wasm', 'numpy-loops-simd.wasm'].map((name) => [name, readFileSync(join(folder, name))])),
+  ...Object.fromEntries(['numpy-loops.wasm', 'numpy-loops-simd.wasm', 'translator.wasm'].map((name) => [name, readFileSync(join(folder, name))])),
   ...Object.fromEntries(clientModules.map((path) => [belowPackage(path), readFileSync(path)])
     .filter(([name]) => VALUE_FORMAT.test(name) || STATE_CHECK.includes(name))),
   ...Object.fromEntries(modules.map((name) => [name, here(name)])),
@@ -106,8 +106,8 @@ const definitions = Object.entries({
 }).map(([name, value]) => `const ${name} = ${JSON.stringify(value)};`);
 const scripts = [
   'start.js', 'filesystem.js', 'verdict.js', 'source.js', 'zip.js', 'side-module.js', 'libraries.js', 'blas.js', 'bytecode-cache.js', 'wheels.js',
-  'stack.js', 'time-zone.js', 'early-imports.js', 'uploads.js', 'stubs.js', 'snapshot-file.js', 'snapshot.js', 'launch.js', 'linker-journal.js',
-  'file-journal.js', 'image.js', 'mapped-files.js', 'preloads.js', 'command-io.js', 'command.js', 'task-limit.js', 'runtime.js', 'run.js',
+  'stack.js', 'compiler.js', 'time-zone.js', 'early-imports.js', 'uploads.js', 'stubs.js', 'snapshot-file.js', 'snapshot.js', 'launch.js',
+  'linker-journal.js', 'file-journal.js', 'image.js', 'mapped-files.js', 'preloads.js', 'command-io.js', 'command.js', 'task-limit.js', 'runtime.js', 'run.js',
 ].map(here);
 const script = Buffer.from([...definitions, ...scripts].join('\n'));
 const pack = Buffer.concat([Buffer.from(String(script.length).padStart(8, '0')), script, ...Object.values(given)]);

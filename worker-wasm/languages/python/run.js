@@ -55,6 +55,7 @@ async function boot(randomByte, restore) {
     const options = { _loadSnapshot: restore ? new Uint8Array(0) : bareMemory() };
     const python = await Promise.race([startPython(parts, options, randomByte, onModule), rejection]);
     guardStack(python, interpreter, host.hasUnsafeWasmGc);
+    python.compiler = new Compiler(python, interpreter, parts['translator.wasm']);
     return python;
   } finally {
     Math.random = random;

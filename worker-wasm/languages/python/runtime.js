@@ -138,6 +138,7 @@ class Interpreter {
   /** @param {Job} job */
   load(job) {
     const { code, hasItems, args, seed } = job;
+    this.python.compiler.select(code);
     const fileSet = this.mount(job);
     this.verdict.select(job.files);
     let loaded = this.programs.find((it) => it.fileSet === fileSet && it.hasItems === hasItems && it.code === code);

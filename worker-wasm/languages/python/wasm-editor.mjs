@@ -1,7 +1,7 @@
 // @ts-check
 // Reads a WebAssembly module, and adds to it. The build uses it to change Pyodide's module.
 
-export const TYPES = { I32: 0x7f, I64: 0x7e, VOID: 0x40 };
+export const TYPES = { I32: 0x7f, I64: 0x7e, FUNCREF: 0x70, VOID: 0x40 };
 export const OPCODES = {
   LOOP: 0x03, IF: 0x04, ELSE: 0x05, END: 0x0b, BR: 0x0c, RETURN: 0x0f, CALL: 0x10, CALL_INDIRECT: 0x11, DROP: 0x1a,
   LOCAL_GET: 0x20, LOCAL_SET: 0x21, LOCAL_TEE: 0x22, GLOBAL_GET: 0x23, GLOBAL_SET: 0x24,
@@ -10,8 +10,8 @@ export const OPCODES = {
   I32_ADD: 0x6a, I32_SUB: 0x6b, I32_AND: 0x71, I32_SHL: 0x74, I64_ADD: 0x7c, I64_XOR: 0x85,
 };
 
-const [TYPE, FUNCTION, GLOBAL, EXPORT, CODE] = [1, 3, 6, 7, 10];
-const { I32 } = TYPES;
+const [TYPE, FUNCTION, TABLE, GLOBAL, EXPORT, CODE] = [1, 3, 4, 6, 7, 10];
+const { I32, FUNCREF } = TYPES;
 const { END, I32_CONST } = OPCODES;
 
 /** LEB128 of a number that is not negative, valid as signed and as unsigned. @returns {number[]} */
@@ -48,7 +48,7 @@ export class Reader {
   }
 }
 
-/** A module that can gain types, functions, globals and exports. Existing ones keep their indices. */
+/** A module that can gain types, functions, tables, globals and exports. Existing ones keep their indices. */
 export class Editor {
   /** @type {Map<number, Buffer>} */
   sections = new Map();
@@ -114,6 +114,12 @@ export class Editor {
     const index = leb(this.importedGlobals + this.append(GLOBAL, [I32, 1, I32_CONST, ...leb(value), END]));
     this.append(EXPORT, [...sized(Buffer.from(name)), 3, ...index]);
     return index;
+  }
+
+  /** @type {(name: string, slots: number) => void} Adds an exported table of functions. The module must import none. */
+  addTable(name, slots) {
+    const index = this.append(TABLE, [FUNCREF, 1, ...leb(slots), ...leb(slots)]);
+    this.append(EXPORT, [...sized(Buffer.from(name)), 1, ...leb(index)]);
   }
 
   /** @type {(at: number, code: number[]) => void} Inserts code at the start of `bodies[at]`. */

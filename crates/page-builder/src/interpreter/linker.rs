@@ -2,14 +2,14 @@
 //!
 //! The crate imports from four modules: `pyodide` has Pyodide's exports, `unexported` others of its functions, `replaced`
 //! the former code of a function that the crate exports as `replacement_NAME`, and `linker` single instructions that
-//! Rust cannot express.
+//! Rust cannot express. What it exports as `compiled_NAME` is for the compiler, and Pyodide exports that too.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
 
 use anyhow::{Context, Result, bail, ensure};
 use wasm_encoder::Instruction::{self, *};
-use wasm_encoder::{BlockType, ExportKind, MemArg, MemArgTarget};
+use wasm_encoder::{BlockType, ExportKind, FuncType, MemArg, MemArgTarget, ValType};
 
 use super::module::{Module, steps};
 use super::pinned::{self, locals};
@@ -53,7 +53,7 @@ pub(super) fn link<'a>(
     calls.extend((first..).take(defined.len()).map(Call));
     for function in defined {
         let mut function = function.clone();
-        function.type_index = module.type_index(&library.types[function.type_index as usize])?;
+        function.type_index = module.add_type(&library.types[function.type_index as usize]);
         for step in &mut function.code {
             step.instruction = relocate(&step.instruction, &calls, module)?;
         }
@@ -65,8 +65,10 @@ pub(super) fn link<'a>(
         if *kind == ExportKind::Func {
             let index = first + index - library.imports.len() as u32;
             if let Some(replaced) = name.strip_prefix("replacement_") {
-                let replaced = module.exported(replaced)? as usize;
+                let replaced = replaceable(module, replaced)? as usize;
                 module.functions[replaced] = module.functions[index as usize].clone();
+            } else if name.starts_with("compiled_") {
+                module.exports.push((name, ExportKind::Func, index));
             }
             exports.insert(*name, index);
         }
@@ -84,17 +86,28 @@ pub(super) fn link<'a>(
     Ok(linked)
 }
 
+fn replaceable(module: &Module<'_>, name: &str) -> Result<u32> {
+    match name {
+        "code_dealloc" => Ok(module.slots[&pinned::FREE_CODE_SLOT]),
+        _ => module.exported(name),
+    }
+}
+
 fn resolve<'a>(module: &mut Module<'a>, from: &str, name: &str) -> Result<Instruction<'a>> {
     Ok(match (from, name) {
         ("pyodide", _) => Call(module.exported(name)?),
         ("unexported", "genrand_uint32") => Call(pinned::NEXT_RANDOM_WORD),
         ("replaced", _) => {
-            let former = module.functions[module.exported(name)? as usize].clone();
+            let former = module.functions[replaceable(module, name)? as usize].clone();
             Call(module.add(former))
         }
         ("linker", "get_pause_countdown") => GlobalGet(module.exported("pause_countdown")?),
         ("linker", "set_pause_countdown") => GlobalSet(module.exported("pause_countdown")?),
         ("linker", "f64_sqrt") => F64Sqrt,
+        ("linker", "call_compiled") => CallIndirect {
+            type_index: module.type_index(&FuncType::new([ValType::I32; 3], [ValType::I32]))?,
+            table_index: module.exported("compiled_functions")?,
+        },
         _ => bail!("fast-loop imports {from}.{name}, which is unknown"),
     })
 }

@@ -7,7 +7,7 @@ use wasm_encoder::reencode::{Reencode, RoundtripReencoder};
 use wasm_encoder::{
     BranchHint, BranchHints, CodeSection, ConstExpr, DataCountSection, DataSection, ExportKind,
     ExportSection, FuncType, FunctionSection, Instruction, MemorySection, MemoryType, RawSection,
-    SectionId, ValType,
+    SectionId, TypeSection, ValType,
 };
 use wasmparser::{
     DataKind, ElementItems, ElementKind, FunctionBody, Operator, Parser, Payload, TypeRef,
@@ -220,6 +220,14 @@ impl<'a> Module<'a> {
         Ok(index.with_context(|| format!("the module lacks {wanted:?}"))? as u32)
     }
 
+    /// Returns the index of a type, which the module may have already.
+    pub(super) fn add_type(&mut self, wanted: &FuncType) -> u32 {
+        self.type_index(wanted).unwrap_or_else(|_| {
+            self.types.push(wanted.clone());
+            self.types.len() as u32 - 1
+        })
+    }
+
     pub(super) fn type_of(&self, function: u32) -> &FuncType {
         &self.types[self.functions[function as usize].type_index as usize]
     }
@@ -233,7 +241,13 @@ impl<'a> Module<'a> {
         let mut output = wasm_encoder::Module::new();
         for section in &self.sections {
             let is = |id: SectionId| section.id == id as u8;
-            if is(SectionId::Function) {
+            if is(SectionId::Type) {
+                let mut types = TypeSection::new();
+                for it in &self.types {
+                    types.ty().func_type(it);
+                }
+                output.section(&types);
+            } else if is(SectionId::Function) {
                 let mut types = FunctionSection::new();
                 for function in &self.functions[self.imports.len()..] {
                     types.function(function.type_index);

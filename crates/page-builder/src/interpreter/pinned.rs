@@ -15,6 +15,9 @@ pub(super) const TRAMPOLINE: u32 = 5210;
 /// The index of `genrand_uint32`, which the function behind `random.random` calls twice.
 pub(super) const NEXT_RANDOM_WORD: u32 = 6229;
 
+/// The table slot of `code_dealloc`, which `PyCode_Type` has as its `tp_dealloc`.
+pub(super) const FREE_CODE_SLOT: u32 = 401;
+
 /// The interpreter's local variables at its `br_table`.
 pub(super) mod locals {
     pub(in crate::interpreter) const THREAD: u32 = 0;

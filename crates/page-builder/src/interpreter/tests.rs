@@ -7,11 +7,13 @@ use wasm_encoder::ExportKind;
 
 use super::*;
 
+mod compiler;
+
 const REACHED: &str = "reached ";
 
 /// `PYTHON_SEEDS` asks for more programs.
-fn seeds() -> String {
-    std::env::var("PYTHON_SEEDS").unwrap_or_else(|_| "240".into())
+fn seeds(default: &str) -> String {
+    std::env::var("PYTHON_SEEDS").unwrap_or_else(|_| default.into())
 }
 
 /// The directory in which the pages' build has made the runtime.
@@ -27,14 +29,14 @@ fn crate_root() -> PathBuf {
 }
 
 /// Returns the lines that a script prints on `module`, or the error with which Node has ended.
-fn output_of(script: &str, module: &Path, argument: &str) -> Result<Vec<String>> {
+fn output_of(script: &str, module: &Path, arguments: &[&str]) -> Result<Vec<String>> {
     let script = root().join("dev/e2e/python/interpreter").join(script);
     let mut node = Command::new("node");
     let output = node
         .arg(script)
         .arg(built())
         .arg(module)
-        .arg(argument)
+        .args(arguments)
         .output()?;
     ensure!(
         output.status.success(),
@@ -48,7 +50,8 @@ fn output_of(script: &str, module: &Path, argument: &str) -> Result<Vec<String>>
 }
 
 fn transcript(module: &Path) -> Result<Vec<String>> {
-    output_of("transcript.mjs", module, &seeds())
+    let suites = format!("programs={}", seeds("240"));
+    output_of("transcript.mjs", module, &[&suites])
 }
 
 fn unchanged_transcript() -> Vec<String> {
@@ -72,8 +75,8 @@ fn compare(expected: &[String], actual: &[String]) -> Result<()> {
     Ok(())
 }
 
-/// Returns the transcript of Pyodide with the crate at `source`, but without the profile's changes.
-fn transcript_with(source: &Path, flags: &[&str]) -> Result<Vec<String>> {
+/// Calls `run` with a module of Pyodide that has the crate at `source`, but not the profile's changes.
+fn with_variant<T>(source: &Path, flags: &[&str], run: impl FnOnce(&Path) -> T) -> T {
     let directory = tempfile::tempdir().unwrap();
     let guarded = read(&built().join("guarded.wasm")).unwrap();
     let mut module = Module::parse(&guarded).unwrap();
@@ -88,21 +91,29 @@ fn transcript_with(source: &Path, flags: &[&str]) -> Result<Vec<String>> {
     }
     let path = directory.path().join("variant.wasm");
     fs::write(&path, module.encode().unwrap()).unwrap();
-    transcript(&path)
+    run(&path)
 }
 
-/// Returns the file and line of each call of `case` in the crate.
-fn cases() -> BTreeSet<String> {
-    let mut cases = BTreeSet::new();
-    for path in files_in(&crate_root().join("src")).unwrap() {
+/// Returns `FILE:LINE` for each line of a crate that has `text`.
+fn places_of(text: &str, crate_root: &Path) -> BTreeSet<String> {
+    let mut places = BTreeSet::new();
+    for path in files_in(&crate_root.join("src")).unwrap() {
         let name = path.file_name().unwrap().display();
         for (number, line) in (1..).zip(fs::read_to_string(&path).unwrap().lines()) {
-            if line.contains("case(") {
-                cases.insert(format!("{REACHED}src/{name}:{number}"));
+            if line.contains(text) {
+                places.insert(format!("{name}:{number}"));
             }
         }
     }
-    cases
+    places
+}
+
+/// Returns the lines with which a transcript reports the cases of the fast loop, or those of the compiler's runtime.
+fn cases(of_compiler: bool) -> BTreeSet<String> {
+    let mut places = places_of("case(", &crate_root());
+    let files = ["records.rs:", "runtime.rs:", "tiers.rs:"];
+    places.retain(|place| files.iter().any(|it| place.starts_with(it)) == of_compiler);
+    (places.iter().map(|it| format!("{REACHED}src/{it}"))).collect()
 }
 
 #[test]
@@ -121,11 +132,11 @@ fn programs_observe_no_difference_and_reach_every_case() -> Result<()> {
     }
     compare(&expected, &transcript(&built().join("interpreter.wasm"))?)?;
 
-    let covered = transcript_with(&crate_root(), &["--cfg=coverage"])?;
+    let covered = with_variant(&crate_root(), &["--cfg=coverage"], transcript)?;
     let (reached, observed): (Vec<_>, _) =
         covered.into_iter().partition(|it| it.starts_with(REACHED));
     compare(&expected, &observed)?;
-    let mut missed = cases();
+    let mut missed = cases(false);
     assert!(missed.len() > 100, "{missed:?}");
     missed.retain(|it| !reached.contains(it));
     assert_eq!(missed, BTreeSet::new());
@@ -179,7 +190,7 @@ fn planted_faults_are_noticed() -> Result<()> {
         let source = fs::read_to_string(&path)?;
         assert!(source.contains(right), "{name} lacks {right}");
         fs::write(&path, source.replacen(right, faulty, 1))?;
-        let outcome = transcript_with(copy.path(), &["--cap-lints=allow"]);
+        let outcome = with_variant(copy.path(), &["--cap-lints=allow"], transcript);
         let outcome = outcome.and_then(|actual| compare(&expected, &actual));
         if outcome.is_ok() {
             unnoticed.push((name, right));
@@ -193,10 +204,11 @@ fn planted_faults_are_noticed() -> Result<()> {
 fn cpythons_own_tests_have_the_same_outcomes() -> Result<()> {
     let tests = devenv::cpython_tests().context("CPython's tests are missing")?;
     let tests = tests.to_string_lossy();
-    let outcomes = |module| output_of("cpython.mjs", &built().join(module), &tests);
-    let expected = outcomes("guarded.wasm")?;
+    let outcomes = |module, mode| output_of("cpython.mjs", &built().join(module), &[&tests, mode]);
+    let expected = outcomes("guarded.wasm", "")?;
     let passed = expected.iter().filter(|it| it.starts_with("passed "));
     assert!(passed.count() > expected.len() / 2);
-    assert_eq!(expected, outcomes("interpreter.wasm")?);
+    assert_eq!(expected, outcomes("interpreter.wasm", "")?);
+    assert_eq!(expected, outcomes("interpreter.wasm", "compiled")?);
     Ok(())
 }

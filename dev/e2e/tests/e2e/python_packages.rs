@@ -159,6 +159,11 @@ fn fresh_processes_pass_their_tests_in_node() -> Result<()> {
 }
 
 #[test]
+fn the_compiler_passes_its_tests_in_node() -> Result<()> {
+    test_in_node("dev/e2e/python/compiler.test.mjs")
+}
+
+#[test]
 fn numpy_loops_pass_their_tests_in_node() -> Result<()> {
     test_in_node("dev/e2e/python/numpy.test.mjs")
 }

@@ -120,6 +120,17 @@ mod old_webkit {
         let checks = &cluster.api().job(job)?["checks"];
         assert_eq!(checks["checked"], 1, "{checks}");
         assert_eq!(checks["differing"], 0, "{checks}");
+
+        let code = include_str!("../../python/hot_loops.py");
+        let request =
+            json!({"language": "python", "code": code, "redundancy": "quorum", "quorum": 3});
+        let accepted = cluster.api().post("/api/jobs/run", &request)?;
+        let job = text(&accepted.body, "jobId")?;
+        let result = cluster.api().result(job, JOB_LIMIT).await?;
+        assert_eq!(result["returnValue"][0], 418_196_451, "{result}");
+        let checks = &cluster.api().job(job)?["checks"];
+        assert_eq!(checks["checked"], 1, "{checks}");
+        assert_eq!(checks["differing"], 0, "{checks}");
         firefox.close().await?;
         webkit.close().await?;
         cluster.close().await

@@ -131,6 +131,8 @@ const RARE_VARIATIONS: &[&str] = &[
     "e2e::up::tunnel::a_tunnel_that_reconnects_keeps_its_address",
     "files::damaged_parquet_gives_valid_json_or_an_error",
     "joined::invariants_hold_with_rsa_signatures",
+    "page_builder::interpreter::tests::compiler::each_omitted_guard_is_noticed",
+    "page_builder::interpreter::tests::compiler::many_compiled_programs_observe_no_difference_and_reach_all_of_the_runtime",
     "page_builder::interpreter::tests::planted_faults_are_noticed",
     "server::bad_input::every_route_rejects_bad_input_under_a_base_path",
 ];

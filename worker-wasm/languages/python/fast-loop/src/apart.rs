@@ -8,6 +8,7 @@ use crate::cpython::{
 use crate::free_lists::{balance, free_floats, free_ints};
 use crate::machine::{Machine, Window};
 use crate::references::{is_number, require};
+use crate::runtime::free_or_defer;
 
 /// The bit of an instruction's address with which `run_apart` says that the loop must leave there.
 const LEAVES: usize = 1;
@@ -19,17 +20,20 @@ unsafe fn run_apart(
     frame: *mut Frame,
     next: *mut CodeUnit,
     window: *mut Window,
+    is_stepping: bool,
 ) -> *mut CodeUnit {
     let mut machine = Machine::new(thread, frame, next, null_mut());
-    (machine.window, machine.may_call) = (window, true);
+    (machine.window, machine.may_call, machine.is_stepping) = (window, true, is_stepping);
     let is_done = run(&mut machine).is_some();
     (*machine.frame).stack_end = machine.stack_end();
-    if !machine.dying.is_null() {
+    if !machine.dying.is_null() && is_stepping {
+        free_or_defer(machine.dying);
+    } else if !machine.dying.is_null() {
         (*machine.dying).count = 0;
         _Py_Dealloc(machine.dying);
     }
-    // A finaliser may have started the tracer.
-    match is_done && (*RUNTIME).reference_tracer == 0 {
+    // A finaliser may have started the tracer. The driver looks for that itself.
+    match is_done && (is_stepping || (*RUNTIME).reference_tracer == 0) {
         true => machine.next,
         false => machine.next.wrapping_byte_add(LEAVES),
     }
@@ -41,7 +45,14 @@ impl Machine {
     /// The state is read again afterwards. An engine would keep all that outlives a call in memory, in the whole loop.
     #[inline(always)]
     pub(crate) unsafe fn apart(&mut self, run: impl FnOnce(&mut Self) -> Option<()>) -> Option<()> {
-        let next = run_apart(run, self.thread, self.frame, self.next, self.window);
+        let next = run_apart(
+            run,
+            self.thread,
+            self.frame,
+            self.next,
+            self.window,
+            self.is_stepping,
+        );
         self.frame = (*self.thread).current_frame;
         self.set_stack_end((*self.frame).stack_end);
         self.next = next.map_addr(|it| it & !LEAVES);

@@ -65,7 +65,7 @@ fn of_reals(operator: usize, left: f64, right: f64) -> Option<f64> {
 
 /// Applies an operator that needs the C library. Leaves for the operands that CPython treats specially.
 #[inline(always)]
-unsafe fn of_reals_with_library(operator: usize, left: f64, right: f64) -> Option<f64> {
+pub(crate) unsafe fn of_reals_with_library(operator: usize, left: f64, right: f64) -> Option<f64> {
     require(left.is_finite() && right.is_finite())?;
     let result = match operator {
         operator::POWER if left > 0.0 || right == 2.0 => {

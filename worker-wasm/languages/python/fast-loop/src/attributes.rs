@@ -5,15 +5,10 @@ use crate::cpython::unexported::GET_FIELD;
 use crate::cpython::{FUNCTION, Field, MODULE, Module, OBJECT, Object, StackRef, TYPE, Type};
 use crate::instances::{class_attribute, inline_values, own_slot, values_of};
 use crate::machine::Machine;
+use crate::opcodes::cache::{DESCRIPTOR, KEYS_VERSION, OFFSET, TYPE_VERSION};
 use crate::opcodes::units;
 use crate::references::{exactly, items_of, prefix_of, require};
 use crate::sequences::length;
-
-/// The code units of the inline cache.
-const TYPE_VERSION: usize = 2;
-const OFFSET: usize = 4;
-const KEYS_VERSION: usize = 4;
-pub(crate) const DESCRIPTOR: usize = 6;
 
 impl Machine {
     /// Returns the object on top of the stack, if its type is the cached one.
@@ -33,7 +28,7 @@ impl Machine {
     }
 
     #[inline(always)]
-    unsafe fn cached_slot(&self, owner: *mut Object) -> *mut *mut Object {
+    pub(crate) unsafe fn cached_slot(&self, owner: *mut Object) -> *mut *mut Object {
         owner.byte_add(self.cached::<u16>(OFFSET).into()).cast()
     }
 

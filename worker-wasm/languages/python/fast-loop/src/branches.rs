@@ -14,7 +14,7 @@ use crate::sequences::Sequence;
 #[link(wasm_import_module = "linker")]
 unsafe extern "C" {
     fn get_pause_countdown() -> u32;
-    fn set_pause_countdown(value: u32);
+    pub(crate) fn set_pause_countdown(value: u32);
 }
 
 impl Machine {
@@ -37,6 +37,7 @@ impl Machine {
     #[inline(always)]
     pub(crate) unsafe fn jump_backward(&mut self) -> Option<()> {
         self.check_no_event()?;
+        self.warm_up(self.argument())?;
         self.count_towards_pause()?;
         self.jump_backward_at_once(units::JUMP_BACKWARD)?;
         match self.opcode() {
@@ -101,8 +102,8 @@ impl Machine {
         self.discard(operands);
         self.advance(length)?;
         match self.opcode() {
-            opcodes::POP_JUMP_IF_FALSE => case(self.jump_if(!outcome)),
-            opcodes::POP_JUMP_IF_TRUE => case(self.jump_if(outcome)),
+            opcodes::POP_JUMP_IF_FALSE if !self.is_stepping => case(self.jump_if(!outcome)),
+            opcodes::POP_JUMP_IF_TRUE if !self.is_stepping => case(self.jump_if(outcome)),
             _ => {
                 self.push(case(StackRef::boolean(outcome)));
                 Some(())

@@ -72,6 +72,8 @@ exported! {
 unsafe extern "C" {
     pub(crate) fn PyMem_Free(memory: *mut *mut Object);
     pub(crate) fn PyMem_Malloc(bytes: usize) -> *mut *mut Object;
+    pub(crate) fn PyMem_RawCalloc(count: usize, bytes: usize) -> *mut u8;
+    pub(crate) fn PyMem_RawFree(memory: *mut u8);
     pub(crate) fn PyMem_Realloc(memory: *mut *mut Object, bytes: usize) -> *mut *mut Object;
     pub(crate) fn PyObject_Free(memory: *mut Object);
     pub(crate) fn PyObject_Hash(object: *mut Object) -> i32;
@@ -118,6 +120,8 @@ pub(crate) mod unexported {
 pub(crate) mod definitions {
     pub(crate) const ABS: usize = 3_229_504;
     pub(crate) const CHR: usize = 3_229_616;
+    #[allow(dead_code, reason = "only the compiler needs it")]
+    pub(crate) const LEN: usize = 3_229_920;
     pub(crate) const MAX: usize = 3_229_952;
     pub(crate) const MIN: usize = 3_229_968;
     pub(crate) const ORD: usize = 3_230_032;
@@ -253,6 +257,17 @@ pub(crate) struct Int {
     /// Digits of 30 bits, lowest first.
     pub(crate) digits: [u32; 3],
 }
+
+impl Int {
+    pub(crate) const DIGIT_BITS: u32 = 30;
+    /// Parts of `tag`.
+    pub(crate) const ONE_DIGIT: u32 = 8;
+    pub(crate) const SIGN: u32 = 3;
+    pub(crate) const NEGATIVE: u32 = 2;
+}
+
+/// An `Int` that has room for only one digit.
+pub(crate) type SmallInt = [u32; 4];
 
 /// `PyASCIIObject`.
 #[repr(C)]
@@ -509,7 +524,9 @@ pub(crate) struct Function {
 /// `PyCodeObject`.
 #[repr(C)]
 pub(crate) struct Code {
-    _head: Sized,
+    _head: Object,
+    /// The length of `instructions`.
+    pub(crate) units: usize,
     pub(crate) constants: *mut Tuple,
     pub(crate) names: *mut Tuple,
     _handlers: Skipped<4>,
@@ -521,9 +538,13 @@ pub(crate) struct Code {
     /// The local variables, including cells and free variables.
     pub(crate) variable_count: usize,
     pub(crate) frame_words: usize,
-    _tables: Skipped<52>,
+    _tables: Skipped<44>,
+    /// `co_executors`, which CPython sets to zero and uses only with its own compiler. `records.rs` gives it a meaning.
+    pub(crate) heat: i32,
+    _cached: Skipped<4>,
     pub(crate) instrumentation_version: usize,
-    _monitoring: Skipped<16>,
+    pub(crate) monitoring: *const Monitoring,
+    _extra: Skipped<12>,
     pub(crate) instructions: [CodeUnit; 0],
 }
 
@@ -531,6 +552,26 @@ impl Code {
     pub(crate) const HAS_FAST_VARIABLES: u32 = 0b0001;
     /// The bits for `*args` and `**kwargs`.
     pub(crate) const HAS_STARRED_PARAMETERS: u32 = 0b1100;
+
+    #[inline(always)]
+    pub(crate) unsafe fn start(code: *mut Self) -> *mut CodeUnit {
+        unsafe { (&raw mut (*code).instructions).cast() }
+    }
+}
+
+/// `_PyCoMonitoringData`.
+#[repr(C)]
+pub(crate) struct Monitoring {
+    _local_tools: Skipped<11>,
+    /// For each event that needs instrumented instructions, the tools that watch it in this code.
+    active_tools: [u8; 11],
+}
+
+impl Monitoring {
+    #[inline(always)]
+    pub(crate) fn has_no_tools(&self) -> bool {
+        self.active_tools.iter().fold(0, |all, it| all | it) == 0
+    }
 }
 
 /// `_Py_CODEUNIT`: an instruction, or 16 bits of the inline cache that follows it.
@@ -568,6 +609,8 @@ pub(crate) struct Frame {
 
 impl Frame {
     pub(crate) const OWNED_BY_THREAD: u8 = 0;
+    /// A running frame with a higher owner has no code.
+    pub(crate) const OWNED_BY_GENERATOR: u8 = 1;
 }
 
 /// `_PyErr_StackItem`.
@@ -711,7 +754,7 @@ pub(crate) struct Runtime {
     pub(crate) reference_tracer: usize,
     _before_objects: Skipped<3480>,
     /// The integers from -5 to 256.
-    pub(crate) small_ints: [[u32; 4]; 262],
+    pub(crate) small_ints: [SmallInt; 262],
     _before_strings: Skipped<30_576>,
     /// The strings of one ASCII character.
     pub(crate) characters: [[u32; 6]; 128],
@@ -721,5 +764,5 @@ pub(crate) struct Runtime {
 
 #[inline(always)]
 pub(crate) unsafe fn interpreter() -> *mut Interpreter {
-    &raw mut (*RUNTIME).interpreter
+    unsafe { &raw mut (*RUNTIME).interpreter }
 }

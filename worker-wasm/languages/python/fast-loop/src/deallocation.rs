@@ -32,7 +32,7 @@ unsafe extern "C" fn deallocate(object: *mut Object) {
 
 // If this function were inlined, its variables would take stack space in each level of CPython's recursion.
 #[inline(never)]
-unsafe fn free_directly(object: *mut Object) -> Option<()> {
+pub(crate) unsafe fn free_directly(object: *mut Object) -> Option<()> {
     let (class, lists) = ((*object).class, interpreter());
     if (*class).flags & Type::HAS_GC == 0 {
         return free_leaf(object);
@@ -64,7 +64,7 @@ unsafe fn free_directly(object: *mut Object) -> Option<()> {
 
 /// Frees an object that refers to no other.
 #[inline(always)]
-unsafe fn free_leaf(object: *mut Object) -> Option<()> {
+pub(crate) unsafe fn free_leaf(object: *mut Object) -> Option<()> {
     let class = (*object).class;
     let (list, limit) = if class == FLOAT {
         case((free_floats(), FreeList::MAX_NUMBERS))

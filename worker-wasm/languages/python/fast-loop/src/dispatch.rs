@@ -4,6 +4,7 @@ use crate::coverage::case;
 use crate::cpython::{CodeUnit, Frame, LIST, RUNTIME, STR, StackRef, Thread};
 use crate::machine::Machine;
 use crate::opcodes::*;
+use crate::references::require;
 use crate::sequences::Sequence;
 
 /// Runs an instruction apart from the loop.
@@ -39,8 +40,12 @@ unsafe extern "C" fn fast_loop(
     let mut machine = Machine::new(thread, frame, next, stack_end);
     if (*RUNTIME).reference_tracer == 0 {
         loop {
+            if machine.is_hot() && apart!(machine.drive()).is_none() {
+                machine.balance_free_lists();
+                break;
+            }
             while step(&mut machine).is_some() && machine.free_dying().is_some() {}
-            if machine.balance_free_lists().is_none() {
+            if !machine.is_hot() && machine.balance_free_lists().is_none() {
                 break;
             }
         }
@@ -51,7 +56,7 @@ unsafe extern "C" fn fast_loop(
 
 #[inline(always)]
 #[rustfmt::skip]
-unsafe fn step(it: &mut Machine) -> Option<()> {
+pub(crate) unsafe fn step(it: &mut Machine) -> Option<()> {
     match it.opcode() {
         NOP | NOT_TAKEN => case(it.advance(1)?),
         PUSH_NULL => case(it.push_null()?),
@@ -86,7 +91,6 @@ unsafe fn step(it: &mut Machine) -> Option<()> {
         LOAD_ATTR_NONDESCRIPTOR_WITH_VALUES => case(it.load_from_class_of_instance().or_else(#[inline(always)] || load_any_attribute(it))?),
         LOAD_ATTR_METHOD_NO_DICT => case(it.load_method_without_dict()?),
         LOAD_ATTR_METHOD_WITH_VALUES => case(it.load_method_with_values().or_else(#[inline(always)] || load_any_attribute(it))?),
-        LOAD_ATTR_PROPERTY => case(it.call_getter()?),
         STORE_ATTR => case(store_any_attribute(it)?),
         STORE_ATTR_INSTANCE_VALUE => case(it.store_instance_value().or_else(#[inline(always)] || store_any_attribute(it))?),
         STORE_ATTR_SLOT => case(it.store_slot()?),
@@ -128,7 +132,6 @@ unsafe fn step(it: &mut Machine) -> Option<()> {
         BINARY_OP_SUBSCR_STR_INT => case(it.load_character()?),
         BINARY_OP_SUBSCR_DICT => case(apart!(it.load_from_dict())?),
         BINARY_OP_SUBSCR_LIST_SLICE => case(apart!(it.slice_by_object())?),
-        BINARY_OP_SUBSCR_GETITEM => case(apart!(it.call_item_getter())?),
         BINARY_SLICE => case(apart!(it.slice_between())?),
         STORE_SUBSCR_LIST_INT => case(it.store_in_list()?),
         STORE_SUBSCR_DICT => case(apart!(it.store_in_dict())?),
@@ -149,18 +152,9 @@ unsafe fn step(it: &mut Machine) -> Option<()> {
         FOR_ITER_LIST => case(it.next_of_sequence(Sequence::List)?),
         FOR_ITER_TUPLE => case(it.next_of_sequence(Sequence::Tuple)?),
         FOR_ITER => case(adaptive!(apart, it.next_of_any())?),
-        FOR_ITER_GEN => case(it.next_of_generator()?),
         END_FOR => case(it.end_loop()?),
-        SEND_GEN => case(it.send()?),
         END_SEND => case(it.end_sending()?),
-        YIELD_VALUE => case(it.yield_value()?),
-        CALL_PY_EXACT_ARGS => case(it.call_function(false)?),
-        CALL_PY_GENERAL => case(it.call_function(true)?),
-        CALL_BOUND_METHOD_EXACT_ARGS | CALL_BOUND_METHOD_GENERAL => case(apart!(it.call_bound_method())?),
-        CALL_ALLOC_AND_ENTER_INIT => case(apart!(it.call_class())?),
         COPY_FREE_VARS => case(it.copy_free_variables()?),
-        RESUME_CHECK => case(it.resume()?),
-        RETURN_VALUE => case(it.return_value().or_else(#[inline(always)] || apart!(it.return_and_clear()))?),
         EXIT_INIT_CHECK => case(it.end_initialiser()?),
 
         CALL_LEN => case(it.call_len()?),
@@ -171,9 +165,37 @@ unsafe fn step(it: &mut Machine) -> Option<()> {
         CALL_BUILTIN_FAST_WITH_KEYWORDS => case(it.call_min_or_max()?),
         CALL_BUILTIN_FAST | CALL_NON_PY_GENERAL => case(call_library(it)?),
         CALL_METHOD_DESCRIPTOR_FAST | CALL_METHOD_DESCRIPTOR_NOARGS | CALL_METHOD_DESCRIPTOR_O => case(call_library(it)?),
+        _ if it.is_stepping => return None,
+        opcode => switch_frames(it, opcode)?,
+    }
+    Some(())
+}
+
+/// The instructions that enter, start or leave a frame.
+#[inline(always)]
+#[rustfmt::skip]
+pub(crate) unsafe fn switch_frames(it: &mut Machine, opcode: u8) -> Option<()> {
+    match opcode {
+        LOAD_ATTR_PROPERTY => case(it.call_getter()?),
+        BINARY_OP_SUBSCR_GETITEM => case(apart!(it.call_item_getter())?),
+        FOR_ITER_GEN => case(it.next_of_generator()?),
+        SEND_GEN => case(it.send()?),
+        YIELD_VALUE => case(it.yield_value().and_then(|()| leave_if_hot(it))?),
+        CALL_PY_EXACT_ARGS => case(it.call_function(false)?),
+        CALL_PY_GENERAL => case(it.call_function(true)?),
+        CALL_BOUND_METHOD_EXACT_ARGS | CALL_BOUND_METHOD_GENERAL => case(apart!(it.call_bound_method())?),
+        CALL_ALLOC_AND_ENTER_INIT => case(apart!(it.call_class())?),
+        RESUME_CHECK => case(it.resume()?),
+        RETURN_VALUE => case(it.return_value().or_else(#[inline(always)] || apart!(it.return_and_clear())).and_then(|()| leave_if_hot(it))?),
         _ => return None,
     }
     Some(())
+}
+
+/// Leaves before the next instruction if that is one for the driver.
+#[inline(always)]
+unsafe fn leave_if_hot(it: &Machine) -> Option<()> {
+    require(it.is_stepping || !it.is_hot())
 }
 
 /// The instructions whose argument is often too large for one byte.

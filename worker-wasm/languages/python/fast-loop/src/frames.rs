@@ -2,7 +2,6 @@
 
 use core::ptr::null_mut;
 
-use crate::attributes::DESCRIPTOR;
 use crate::coverage::case;
 use crate::cpython::unexported::AFTER_INIT;
 use crate::cpython::{
@@ -11,11 +10,14 @@ use crate::cpython::{
 };
 use crate::instances::new_instance;
 use crate::machine::{Machine, variables_of};
+use crate::opcodes::cache::DESCRIPTOR;
 use crate::opcodes::{RESUME_CHECK, units};
 use crate::references::{exactly, items_of, require};
 
 /// The code unit of a call's inline cache that has the version of the function or class.
 const CALLEE_VERSION: usize = 2;
+/// A call adds as much heat as a loop of so many code units.
+const CALL_HEAT: usize = 48;
 
 impl Machine {
     /// Suspends the current frame at its current instruction, and continues `callee` above it.
@@ -65,7 +67,7 @@ impl Machine {
         (*frame).function = callable;
         (*frame).locals_mapping = null_mut();
         (*frame).frame_object = null_mut();
-        (*frame).instruction = (&raw mut (*code).instructions).cast();
+        (*frame).instruction = Code::start(code);
         (*frame).stack_end = variables_of(frame).add((*code).variable_count);
         (*frame).return_offset = 0;
         (*frame).owner = Frame::OWNED_BY_THREAD;
@@ -229,6 +231,7 @@ impl Machine {
     #[inline(always)]
     pub(crate) unsafe fn resume(&mut self) -> Option<()> {
         require((*self.thread).eval_breaker == (*self.code()).instrumentation_version)?;
+        self.warm_up(CALL_HEAT)?;
         self.count_towards_pause()?;
         self.advance_and_borrow(1)
     }

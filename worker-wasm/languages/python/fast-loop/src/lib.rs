@@ -12,6 +12,8 @@
 //! - Python code runs only after its changes, in the finalisers of what it has released last.
 //! - It has the effect of CPython's own instruction, down to reference counts and the identity of results.
 //!
+//! Hot code runs in `tiers.rs` instead, which compiles it with the crate `python-compiler`.
+//!
 //! # Safety
 //!
 //! The caller is CPython's interpreter, between two instructions of valid bytecode. There is one thread.
@@ -37,6 +39,8 @@ mod cpython;
 mod creation;
 mod deallocation;
 mod dispatch;
+#[expect(dead_code, reason = "the compiler needs more of it")]
+mod feedback;
 mod frames;
 mod free_lists;
 mod generations;
@@ -47,14 +51,19 @@ mod iteration;
 mod library;
 mod machine;
 mod numbers;
+#[expect(dead_code, reason = "the compiler needs more of it")]
 mod opcodes;
 mod powers;
 mod profile;
+mod records;
 mod references;
+mod reserve;
+mod runtime;
 mod sequences;
 mod slices;
 mod strings;
 mod sums;
+mod tiers;
 mod variables;
 
 #[cfg(target_family = "wasm")]

@@ -120,14 +120,9 @@ unsafe fn random_bits(generator: *mut Object, count: *mut Object) -> Option<Stac
 #[inline(always)]
 unsafe fn of_number(definition: usize, argument: *mut Object) -> Option<StackRef> {
     let value = match definition {
-        definitions::COS => case(cos(real(argument)?)),
-        definitions::EXP => case(exp(real(argument)?)),
-        definitions::LOG => case(log(real(argument)?)),
-        definitions::SIN => case(sin(real(argument)?)),
-        definitions::TANH => case(tanh(real(argument)?)),
         definitions::ABS => {
             let [real, imaginary] = (*exactly::<Complex>(argument, COMPLEX)?).parts;
-            case(hypot(real, imaginary))
+            case(without_error(hypot(real, imaginary))?)
         }
         definitions::FLOOR => return case(new_int(floor(float(argument)?)?)),
         definitions::CEIL => return case(new_int(-floor(-float(argument)?)?)),
@@ -137,12 +132,29 @@ unsafe fn of_number(definition: usize, argument: *mut Object) -> Option<StackRef
                 .filter(u8::is_ascii)?;
             return case(Some(StackRef::uncounted(character(code))));
         }
-        _ => return None,
+        _ => of_real(definition, real(argument)?)?,
     };
-    // Other results are mostly errors in Python.
-    require(value.is_finite())?;
-    check_no_errno()?;
     new_float(value)
+}
+
+#[inline(always)]
+pub(crate) unsafe fn of_real(definition: usize, argument: f64) -> Option<f64> {
+    without_error(match definition {
+        definitions::COS => case(cos(argument)),
+        definitions::EXP => case(exp(argument)),
+        definitions::LOG => case(log(argument)),
+        definitions::SIN => case(sin(argument)),
+        definitions::TANH => case(tanh(argument)),
+        _ => return None,
+    })
+}
+
+/// Leaves for a result that is not finite, which mostly is an error in Python.
+#[inline(always)]
+unsafe fn without_error(result: f64) -> Option<f64> {
+    require(result.is_finite())?;
+    check_no_errno()?;
+    Some(result)
 }
 
 #[inline(always)]

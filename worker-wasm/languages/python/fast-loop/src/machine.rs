@@ -27,6 +27,8 @@ pub(crate) struct Machine {
     // Between two instructions the other fields are constants, and so need no register.
     /// Whether the instruction runs apart from the loop.
     pub(crate) may_call: bool,
+    /// Whether exactly one instruction runs, for the driver or for compiled code. It runs no finaliser of `dying`.
+    pub(crate) is_stepping: bool,
     /// The bits of the argument that `EXTENDED_ARG` has supplied.
     extension: usize,
     /// An object whose last reference the instruction has given up, or null.
@@ -47,6 +49,7 @@ impl Machine {
             next,
             window: null_mut(),
             may_call: false,
+            is_stepping: false,
             extension: 0,
             dying: null_mut(),
         };
@@ -102,7 +105,7 @@ impl Machine {
         opcode: u8,
         run: impl FnOnce(&mut Self) -> Option<()>,
     ) -> Option<()> {
-        if self.dying.is_null() && self.opcode() == opcode {
+        if !self.is_stepping && self.dying.is_null() && self.opcode() == opcode {
             // If it leaves, the loop comes to it in the usual way.
             run(self);
         }

@@ -2,21 +2,20 @@
 
 use crate::coverage::case;
 use crate::cpython::unexported::ERRNO;
-use crate::cpython::{FLOAT, Float, FreeList, INT, Int, Object, RUNTIME, StackRef};
+use crate::cpython::{FLOAT, Float, FreeList, INT, Int, Object, RUNTIME, SmallInt, StackRef};
 use crate::creation::allocate;
 use crate::free_lists::{free_floats, free_ints};
 use crate::references::{exactly, require};
 
-pub(crate) const DIGIT_BITS: u32 = 30;
+pub(crate) const DIGIT_BITS: u32 = Int::DIGIT_BITS;
 const DIGIT_LIMIT: i32 = 1 << DIGIT_BITS;
 /// The magnitude of an integer with two digits is below this.
 pub(crate) const INT_LIMIT: i64 = 1 << (2 * DIGIT_BITS);
 const SMALL_INTS: core::ops::RangeInclusive<i32> = -5..=256;
 
-/// Parts of `Int::tag`.
-const ONE_DIGIT: u32 = 8;
-const SIGN: u32 = 3;
-const NEGATIVE: u32 = 2;
+const ONE_DIGIT: u32 = Int::ONE_DIGIT;
+const SIGN: u32 = Int::SIGN;
+const NEGATIVE: u32 = Int::NEGATIVE;
 
 /// Leaves where CPython would clear `errno`. An old value can show, as in `abs` of a complex number with a NaN.
 #[inline(always)]
@@ -73,7 +72,7 @@ pub(crate) unsafe fn real(object: *mut Object) -> Option<f64> {
 /// Returns the shared object of an integer in `SMALL_INTS`.
 #[inline(always)]
 pub(crate) unsafe fn small_int(value: i32) -> StackRef {
-    let first = (&raw mut (*RUNTIME).small_ints).cast::<[u32; 4]>();
+    let first = (&raw mut (*RUNTIME).small_ints).cast::<SmallInt>();
     StackRef::uncounted(first.add((value - SMALL_INTS.start()) as usize).cast())
 }
 
@@ -121,8 +120,16 @@ pub(crate) unsafe fn new_wide_int(value: i64, may_call: bool) -> Option<StackRef
     }
     require(may_call)?;
     let int = case(allocate::<(), Int>(INT, size_of::<Int>())?);
-    (*int).tag = (3 * ONE_DIGIT) | (value >> 63) as u32 & NEGATIVE;
+    write_int(int, value);
+    Some(StackRef(int as usize))
+}
+
+/// Sets the value of an integer that has room for three digits. It must not be zero.
+#[inline(always)]
+pub(crate) unsafe fn write_int(int: *mut Int, value: i64) {
+    let magnitude = value.unsigned_abs();
+    let digits = (u64::BITS - magnitude.leading_zeros()).div_ceil(DIGIT_BITS);
+    (*int).tag = (digits * ONE_DIGIT) | (value >> 63) as u32 & NEGATIVE;
     (*int).digits =
         [0, 1, 2].map(|it| (magnitude >> (it * DIGIT_BITS)) as u32 % DIGIT_LIMIT as u32);
-    Some(StackRef(int as usize))
 }

@@ -1,6 +1,8 @@
-//! The numbers of the instructions that the loop knows, as in Python's module `opcode`, and the lengths of some.
+//! The numbers of the instructions that the loop and the compiler know, as in Python's module `opcode`, and the layout
+//! of their inline caches.
 
 pub(crate) const BINARY_SLICE: u8 = 1;
+pub(crate) const BINARY_OP_INPLACE_ADD_UNICODE: u8 = 3;
 pub(crate) const END_FOR: u8 = 9;
 pub(crate) const END_SEND: u8 = 10;
 pub(crate) const EXIT_INIT_CHECK: u8 = 11;
@@ -12,11 +14,15 @@ pub(crate) const POP_TOP: u8 = 31;
 pub(crate) const PUSH_NULL: u8 = 33;
 pub(crate) const RETURN_VALUE: u8 = 35;
 pub(crate) const STORE_SUBSCR: u8 = 38;
+pub(crate) const TO_BOOL: u8 = 39;
+pub(crate) const UNARY_INVERT: u8 = 40;
 pub(crate) const UNARY_NEGATIVE: u8 = 41;
 pub(crate) const UNARY_NOT: u8 = 42;
 pub(crate) const BINARY_OP: u8 = 44;
 pub(crate) const BUILD_LIST: u8 = 46;
 pub(crate) const BUILD_TUPLE: u8 = 51;
+pub(crate) const CALL: u8 = 52;
+pub(crate) const CALL_KW: u8 = 55;
 pub(crate) const COMPARE_OP: u8 = 56;
 pub(crate) const CONTAINS_OP: u8 = 57;
 pub(crate) const COPY: u8 = 59;
@@ -24,10 +30,12 @@ pub(crate) const COPY_FREE_VARS: u8 = 60;
 pub(crate) const EXTENDED_ARG: u8 = 69;
 pub(crate) const FOR_ITER: u8 = 70;
 pub(crate) const IS_OP: u8 = 74;
+pub(crate) const JUMP_BACKWARD: u8 = 75;
 pub(crate) const JUMP_BACKWARD_NO_INTERRUPT: u8 = 76;
 pub(crate) const JUMP_FORWARD: u8 = 77;
 pub(crate) const LIST_APPEND: u8 = 78;
 pub(crate) const LOAD_ATTR: u8 = 80;
+pub(crate) const LOAD_CONST: u8 = 82;
 pub(crate) const LOAD_DEREF: u8 = 83;
 pub(crate) const LOAD_FAST: u8 = 84;
 pub(crate) const LOAD_FAST_AND_CLEAR: u8 = 85;
@@ -35,13 +43,16 @@ pub(crate) const LOAD_FAST_BORROW: u8 = 86;
 pub(crate) const LOAD_FAST_BORROW_LOAD_FAST_BORROW: u8 = 87;
 pub(crate) const LOAD_FAST_CHECK: u8 = 88;
 pub(crate) const LOAD_FAST_LOAD_FAST: u8 = 89;
+pub(crate) const LOAD_GLOBAL: u8 = 92;
 pub(crate) const LOAD_NAME: u8 = 93;
 pub(crate) const LOAD_SMALL_INT: u8 = 94;
+pub(crate) const LOAD_SUPER_ATTR: u8 = 96;
 pub(crate) const MAP_ADD: u8 = 98;
 pub(crate) const POP_JUMP_IF_FALSE: u8 = 100;
 pub(crate) const POP_JUMP_IF_NONE: u8 = 101;
 pub(crate) const POP_JUMP_IF_NOT_NONE: u8 = 102;
 pub(crate) const POP_JUMP_IF_TRUE: u8 = 103;
+pub(crate) const SEND: u8 = 106;
 pub(crate) const SET_ADD: u8 = 107;
 pub(crate) const STORE_ATTR: u8 = 110;
 pub(crate) const STORE_DEREF: u8 = 111;
@@ -51,6 +62,7 @@ pub(crate) const STORE_FAST_STORE_FAST: u8 = 114;
 pub(crate) const STORE_GLOBAL: u8 = 115;
 pub(crate) const STORE_NAME: u8 = 116;
 pub(crate) const SWAP: u8 = 117;
+pub(crate) const UNPACK_SEQUENCE: u8 = 119;
 pub(crate) const YIELD_VALUE: u8 = 120;
 pub(crate) const BINARY_OP_ADD_FLOAT: u8 = 129;
 pub(crate) const BINARY_OP_ADD_INT: u8 = 130;
@@ -74,6 +86,8 @@ pub(crate) const CALL_BUILTIN_FAST: u8 = 147;
 pub(crate) const CALL_BUILTIN_FAST_WITH_KEYWORDS: u8 = 148;
 pub(crate) const CALL_BUILTIN_O: u8 = 149;
 pub(crate) const CALL_ISINSTANCE: u8 = 150;
+pub(crate) const CALL_KW_BOUND_METHOD: u8 = 151;
+pub(crate) const CALL_KW_PY: u8 = 153;
 pub(crate) const CALL_LEN: u8 = 154;
 pub(crate) const CALL_LIST_APPEND: u8 = 155;
 pub(crate) const CALL_METHOD_DESCRIPTOR_FAST: u8 = 156;
@@ -82,6 +96,7 @@ pub(crate) const CALL_METHOD_DESCRIPTOR_O: u8 = 159;
 pub(crate) const CALL_NON_PY_GENERAL: u8 = 160;
 pub(crate) const CALL_PY_EXACT_ARGS: u8 = 161;
 pub(crate) const CALL_PY_GENERAL: u8 = 162;
+pub(crate) const CALL_TYPE_1: u8 = 165;
 pub(crate) const COMPARE_OP_FLOAT: u8 = 166;
 pub(crate) const COMPARE_OP_INT: u8 = 167;
 pub(crate) const COMPARE_OP_STR: u8 = 168;
@@ -100,14 +115,18 @@ pub(crate) const LOAD_ATTR_MODULE: u8 = 184;
 pub(crate) const LOAD_ATTR_NONDESCRIPTOR_WITH_VALUES: u8 = 186;
 pub(crate) const LOAD_ATTR_PROPERTY: u8 = 187;
 pub(crate) const LOAD_ATTR_SLOT: u8 = 188;
+pub(crate) const LOAD_ATTR_WITH_HINT: u8 = 189;
 pub(crate) const LOAD_CONST_IMMORTAL: u8 = 190;
 pub(crate) const LOAD_CONST_MORTAL: u8 = 191;
 pub(crate) const LOAD_GLOBAL_BUILTIN: u8 = 192;
 pub(crate) const LOAD_GLOBAL_MODULE: u8 = 193;
+pub(crate) const LOAD_SUPER_ATTR_ATTR: u8 = 194;
+pub(crate) const LOAD_SUPER_ATTR_METHOD: u8 = 195;
 pub(crate) const RESUME_CHECK: u8 = 196;
 pub(crate) const SEND_GEN: u8 = 197;
 pub(crate) const STORE_ATTR_INSTANCE_VALUE: u8 = 198;
 pub(crate) const STORE_ATTR_SLOT: u8 = 199;
+pub(crate) const STORE_ATTR_WITH_HINT: u8 = 200;
 pub(crate) const STORE_SUBSCR_DICT: u8 = 201;
 pub(crate) const STORE_SUBSCR_LIST_INT: u8 = 202;
 pub(crate) const TO_BOOL_ALWAYS_TRUE: u8 = 203;
@@ -119,6 +138,7 @@ pub(crate) const TO_BOOL_STR: u8 = 208;
 pub(crate) const UNPACK_SEQUENCE_LIST: u8 = 209;
 pub(crate) const UNPACK_SEQUENCE_TUPLE: u8 = 210;
 pub(crate) const UNPACK_SEQUENCE_TWO_TUPLE: u8 = 211;
+pub(crate) const MIN_INSTRUMENTED: u8 = 234;
 
 /// The code units of an instruction with its inline cache, for each family whose members have a cache.
 pub(crate) mod units {
@@ -130,11 +150,25 @@ pub(crate) mod units {
     pub(crate) const JUMP_BACKWARD: usize = 2;
     pub(crate) const LOAD_ATTR: usize = 10;
     pub(crate) const LOAD_GLOBAL: usize = 5;
+    pub(crate) const LOAD_SUPER_ATTR: usize = 2;
     pub(crate) const POP_JUMP: usize = 2;
+    pub(crate) const SEND: usize = 2;
     pub(crate) const STORE_ATTR: usize = 5;
     pub(crate) const STORE_SUBSCR: usize = 2;
     pub(crate) const TO_BOOL: usize = 4;
     pub(crate) const UNPACK_SEQUENCE: usize = 2;
+}
+
+/// The code units, from the opcode, of the fields in the inline caches of attributes and globals.
+pub(crate) mod cache {
+    /// For a module's attribute, this is the version of its keys.
+    pub(crate) const TYPE_VERSION: usize = 2;
+    /// The version of the built-ins follows it.
+    pub(crate) const GLOBALS_VERSION: usize = 2;
+    pub(crate) const INDEX: usize = 4;
+    pub(crate) const OFFSET: usize = 4;
+    pub(crate) const KEYS_VERSION: usize = 4;
+    pub(crate) const DESCRIPTOR: usize = 6;
 }
 
 /// The arguments of `BINARY_OP`.
@@ -143,6 +177,7 @@ pub(crate) mod operator {
     pub(crate) const AND: usize = 1;
     pub(crate) const FLOOR_DIVIDE: usize = 2;
     pub(crate) const LEFT_SHIFT: usize = 3;
+    pub(crate) const MATRIX_MULTIPLY: usize = 4;
     pub(crate) const MULTIPLY: usize = 5;
     pub(crate) const REMAINDER: usize = 6;
     pub(crate) const OR: usize = 7;

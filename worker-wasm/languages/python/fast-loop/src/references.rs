@@ -91,6 +91,12 @@ impl StackRef {
         self.0 & UNCOUNTED == 0
     }
 
+    /// Returns whether this is neither null nor a tagged integer.
+    #[inline(always)]
+    pub(crate) fn is_object(self) -> bool {
+        self.0 & TAG != TAG && self != Self::NULL
+    }
+
     /// Returns the object of a counted reference.
     #[inline(always)]
     fn counted(self) -> *mut Object {

@@ -5,7 +5,7 @@ use crate::cpython::{Cell, DICT, Dict, DictKeys, Object, StackRef, StrEntry};
 use crate::hash_tables::{entries_of, find_in_dict};
 use crate::machine::Machine;
 use crate::numbers::small_int;
-use crate::opcodes::{LOAD_FAST_BORROW, units};
+use crate::opcodes::{LOAD_FAST_BORROW, cache, units};
 use crate::references::{exactly, items_of, require};
 
 impl Machine {
@@ -177,16 +177,17 @@ impl Machine {
     /// Returns the value whose index among `keys` is in the cache.
     #[inline(always)]
     pub(crate) unsafe fn cached_entry(&self, keys: *mut DictKeys) -> Option<*mut Object> {
-        let value = (*entries_of::<StrEntry>(keys).add(self.cached::<u16>(4).into())).value;
+        let value =
+            (*entries_of::<StrEntry>(keys).add(self.cached::<u16>(cache::INDEX).into())).value;
         require(!value.is_null())?;
         Some(value)
     }
 
     #[inline(always)]
     pub(crate) unsafe fn load_global(&mut self, is_builtin: bool) -> Option<()> {
-        let mut keys = self.unchanged_keys((*self.frame).globals, 2)?;
+        let mut keys = self.unchanged_keys((*self.frame).globals, cache::GLOBALS_VERSION)?;
         if is_builtin {
-            keys = case(self.unchanged_keys((*self.frame).builtins, 3)?);
+            keys = case(self.unchanged_keys((*self.frame).builtins, cache::GLOBALS_VERSION + 1)?);
         }
         self.push(StackRef::new(self.cached_entry(keys)?));
         self.push_null_for_call();

@@ -1,0 +1,225 @@
+"""Each form of the compiler, compiled for ordinary operands and then run on others. Every guard must matter here."""
+
+import ctypes
+import gc
+import itertools
+import math
+import sys
+import types
+import weakref
+
+from programs import Child, Guarded, Int, Noisy, Plain, Slotted, alternatives, described, lines, overflow
+
+WARM_UP_CALLS = 120
+#: The forms are divided among so many seeds.
+PARTS = 20
+INTS = "0 ; 1 ; -1 ; -7 ; 300 ; 2**30 - 1 ; 2**30 ; -2**31 ; 2**53 + 1 ; 2**62 ; -2**62 ; 2**63 - 1 ; 1 - 2**63 ; 2**63"
+NUMBERS = f"{INTS} ; 0.0 ; -0.0 ; -2.5 ; 2.0**53 ; 1e308 ; math.inf ; math.nan ; True ; Int(700) ; None"
+#: Larger shifts and exponents would fill the memory.
+COUNTS = "0 ; 1 ; 2 ; 3 ; -1 ; 32 ; 63 ; 64 ; 0.5 ; 2.0 ; True"
+INDICES = "0 ; 1 ; 2 ; -1 ; -2 ; -3 ; 2**32 ; 1 - 2**32 ; 1.0 ; True"
+SEQUENCES = """
+    [] ; () ; '' ; 'ab' ; [1000, 2.5] ; (1000, 2.5) ; [Noisy(1), (Noisy(2),)] ; [1, 2, 3] ; {0: 1, 1: 2} ; range(2)
+    0 ; True ; False ; Items([5, 6]) ; exhausted([1]) ; exhausted((1,)) ; range(2**31 - 2, 2**31 + 1)
+    [float('2.5')] * 2
+"""
+OWNERS = """
+    Plain(1.5) ; Plain(0) ; Plain(Noisy(1)) ; Slotted(1.5) ; Slotted(0) ; Child(2.5) ; Guarded(1.5)
+    with_dict(Plain(1.5)) ; without_values(Plain(1.5)) ; watched(Plain(1.5)) ; math ; module(pi=3) ; 5
+"""
+#: These run one after another, each before a call with the ordinary operands. A change of the globals' keys hides any
+#: later change, since the first guard then fails.
+CHANGES = """
+    overflow() ; value = 2.5 ; sqrt = sin = math.cos ; Owner.method = lambda *_: 'own'
+    Owner.first = property(lambda _: 'own', lambda *_: None) ; del value ; value = 3.5
+    len = abs = min = max = int = float = lambda *_: 'own'
+"""
+
+ON_INTS = ["7, 3", "2**40, 2**35"]
+ON_REALS = [*ON_INTS, "1.5, 2.5", "7, 2.5", "[7, 1.5][step % 2], 2.5"]
+#: A function's body; the operands that it is compiled for; and the values of `a` and of `b` that it then gets.
+FORMS = [
+    *[(f"return a {it} b", ON_REALS, NUMBERS, NUMBERS) for it in ("+", "-", "*", "/", "%", "<", "==")],
+    *[(f"return a {it} b", ["7, 3", "1.5, 2.5"], COUNTS, COUNTS) for it in ("<=", "!=", ">", ">=")],
+    *[(f"return a {it} b", ON_INTS, NUMBERS, INTS) for it in ("//", "&", "|", "^")],
+    *[(f"return a {it} b", ["7, 2", "2**30, 2", "1.5, 2"], NUMBERS, COUNTS) for it in ("<<", ">>", "**")],
+    *[(f"return -(a {it} b)", ["2**40, 2"], INTS, INTS) for it in ("+", "-", "&")],
+    ("return -(a << b), -~a", ["2**40, 2"], INTS, COUNTS),
+    ("return -~a", ["2**40, 2"], INTS, "0"),
+    ("return -a % b, min(-a, -b), max(-a, -b)", ["2**40, 2**35", "1.5, 2.5"], NUMBERS, NUMBERS),
+    *[
+        (f"return {it}, abs(complex(math.nan))", ["7, 0", "2**40, 0", "1.5, 0"], NUMBERS, "0")
+        for it in ("-a", "~a", "not a", "abs(a)", "abs(-a)", "int(a)", "float(a)", "sqrt(a)", "sin(a)", "math.log(a)")
+    ],
+    ("x = 1 - b\nfor _ in 1, 2, 3:\n y = x + 1\n x = a * 2\nreturn x, y", ["7, 3", "1.5, 2.5"], NUMBERS, "3 ; 2.5"),
+    ("x = -a if b else a * 0.5\nreturn x * 2", ["7, step % 2"], "7 ; 2.5", "0 ; 1"),
+    ("x = -a if b else a * 0.5\nif b == 2: return x + 1\nreturn x", ["7, step % 3"], "7 ; 2.5", "0 ; 1 ; 2"),
+    (
+        "x = -a if b else a * 0.5\nif b + value: return x * 3",
+        ["7, step % 2, globals().update(value=0)"],
+        "7",
+        "globals().update(value=1) or 0",
+    ),
+    ("x = y = a * 1000\nreturn x is y, x in [y], id(x) == id(y)", ["7, 0", "1.5, 0"], NUMBERS, "0"),
+    ("x = a * 1000\ny = x\nx = -y\nreturn variables_of_caller(), x, y", ["7, 0", "1.5, 0"], NUMBERS, "0"),
+    ("x = a * 1000\nreturn sys._getframe()", ["7, 0"], "7", "0"),
+    ("x = sys._getframe()\ny = a * 1000\nreturn x", ["7, 0"], "7", "0"),
+    ("if b: x = a\nreturn x", ["7, 1"], "7", "0 ; 1"),
+    ("if b: x = a\nlambda: x\nreturn x", ["7, 1"], "7", "0 ; 1"),
+    ("x = made(a)\nx = b * 1000\nreturn lines.append('after')", ["int, 1"], "list ; Finalised", "1"),
+    ("made(a)\nreturn lines.append('after')", ["int, 1"], "list ; Finalised", "1"),
+    ("x, y = made(a), made(b)\nx, y = y, 7\nreturn x", ["int, int"], "list ; Finalised", "list ; Finalised"),
+    ("return made(a) is None, made(a) is b", ["bool, 1"], "list ; Finalised", "1"),
+    ("return a[b]", ["[1, 2], 1", "(1, 2), 2**40 - 2**40"], SEQUENCES, INDICES),
+    ("return a[b]", ["[1, 2], 2**40 * (step == 9)"], SEQUENCES, INDICES),
+    ("return made(a)[0], lines.append('after')", ["lambda: SHARED, 0"], "lambda: [Noisy(1), Noisy(2)]", "0"),
+    *[(f"a[b] = {it}", ["[1, 2], 1"], SEQUENCES, INDICES) for it in ("b", "b * 1000", "b * 0.5", "a[0]", "'text'")],
+    ("x, y = a\nreturn y, x", ["[1, 2], 0", "(1, 2), 0"], SEQUENCES, "0"),
+    ("return [it for it in a]", ["[1, 2], 0", "(1, 2), 0", "range(2), 0", "'ab', 0"], SEQUENCES, "0"),
+    ("for it in a:\n if b: a.clear()\nreturn it", ["[1, 2], step % 2"], SEQUENCES, "0 ; 1"),
+    ("return len(a), not a", ["[1], 0", "(1,), 0", "'a', 0"], SEQUENCES, "0"),
+    ("return 1 if a else 2", ["[1], 0", "True, 0"], SEQUENCES, "0"),
+    ("return a.first", ["Plain(1.5), 0", "Slotted(1.5), 0", "Owner(), 0"], OWNERS, "0"),
+    ("return a.pi", ["math, 0"], OWNERS, "0"),
+    ("return a.method(b)", ["Plain(1.5), 0", "Slotted(1.5), 0"], OWNERS, "0"),
+    ("return a.method(b)", ["Owner(), 0"], "with_method(Owner())", "0"),
+    ("a.first = b * 2\nreturn a.first", ["Plain(1.5), 1.5", "Slotted(1.5), 300", "Owner(), 1.5"], OWNERS, "1.5 ; 300"),
+    ("return value", ["0, 0"], "0", "0"),
+    ("return min(-a, -b), max(-a, -b)", ["1, 2"], "1", "2"),
+]
+
+
+class Items(list):
+    def __getitem__(self, _):
+        return "own"
+
+    def __len__(self):
+        return 0
+
+
+class Finalised:
+    def __del__(self):
+        lines.append(f"finalised with {sorted(sys._getframe(1).f_locals)}")
+
+    def __repr__(self):
+        return "Finalised"
+
+
+class Globals(dict):
+    def __getitem__(self, name):
+        return "own" if name == "value" else super().__getitem__(name)
+
+
+SHARED = [1, 2]
+
+
+def made(kind):
+    return kind()
+
+
+def exhausted(sequence):
+    iterator = iter(sequence)
+    list(iterator)
+    return iterator
+
+
+def with_dict(owner):
+    vars(owner)
+    return owner
+
+
+def without_values(owner):
+    owner.__dict__ = {"first": "in a dictionary", "second": 1, "method": abs}
+    return owner
+
+
+def watched(owner):
+    """A change of the attribute must reach the dictionary's watchers."""
+    ctypes.pythonapi.PyDict_Watch(WATCHER, ctypes.py_object(vars(owner)))
+    return owner
+
+
+def add_watcher():
+    kind = ctypes.PYFUNCTYPE(*[ctypes.c_int] * 5)
+    callback = kind(lambda event, *_: lines.append(f"dictionary event {event}") or 0)
+    return ctypes.pythonapi.PyDict_AddWatcher(callback), callback
+
+
+WATCHER, _callback = add_watcher()
+
+
+def with_method(owner):
+    owner.method = str
+    return owner
+
+
+def module(**attributes):
+    created = types.ModuleType("created")
+    vars(created).update(attributes)
+    return created
+
+
+def variables_of_caller():
+    return dict(sys._getframe(1).f_locals)
+
+
+def outcome_of(function, a, b):
+    try:
+        result = function(a, b)
+    except Exception as error:
+        return f"{error!r} at {error.__traceback__.tb_next.tb_lasti}"
+    if isinstance(result, types.FrameType):
+        result = {name: value for name, value in result.f_locals.items() if value is not result}
+    if type(a) in (int, float) and type(result) in (int, float, bool):
+        return f"{result!r} {result is a:d}{result is b:d}"
+    return f"{described(result)} {described(a)}"
+
+
+def run(body, ordinary, firsts, seconds):
+    class Owner:
+        def __init__(self):
+            self.first = 1.5
+
+        def method(self, value):
+            return value
+
+    scope = globals() | {"Owner": Owner, "value": 1000, "sqrt": math.sqrt, "sin": math.sin}
+    exec("\n ".join(["def form(a, b):", *body.split("\n")]), scope)
+    form, operands = scope["form"], eval(f"lambda step: ({ordinary})[:2]", scope)
+    lines.append(f"seed {body!r} for {ordinary}")
+    for step in range(WARM_UP_CALLS):
+        try:
+            form(*operands(step))
+        except (TypeError, IndexError):
+            continue
+    makers = [[(it, eval(f"lambda: {it}", scope)) for it in alternatives(texts)] for texts in (firsts, seconds)]
+    for (first, a), (second, b) in itertools.product(*makers):
+        lines.append(f"{first}, {second}: {outcome_of(form, a(), b())}")
+    # It has the keys of the ordinary globals, and so their version.
+    scope_of_subclass = Globals(scope)
+    lines.append(outcome_of(types.FunctionType(form.__code__, scope_of_subclass), *operands(1)))
+    for change in CHANGE_CODES:
+        exec(change, scope)
+        lines.append(outcome_of(form, *operands(1)))
+
+    # Neither feedback nor compiled code may keep a class alive, while the code itself lives.
+    reference, code = weakref.ref(Owner), form.__code__
+    scope.clear()
+    del Owner, scope_of_subclass, form
+    gc.collect()
+    lines.append(f"{code.co_name} has outlived its class: {reference() is None}")
+
+
+CHANGE_CODES = [compile(it, "<change>", "exec") for it in alternatives(CHANGES)]
+
+
+def transcript(part):
+    lines.clear()
+    for body, all_ordinary, firsts, seconds in FORMS[part::PARTS]:
+        for ordinary in all_ordinary:
+            run(body, ordinary, firsts, seconds)
+    return "\n".join(lines)
+
+
+# The texts above use these.
+__all__ = ["Child", "Guarded", "Int", "Noisy", "Plain", "Slotted", "overflow", "transcript"]

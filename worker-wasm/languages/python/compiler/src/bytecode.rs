@@ -1,0 +1,174 @@
+//! The instructions of a code object, decoded and joined with their feedback.
+
+use std::mem::offset_of;
+
+use crate::cpython::{Code, CodeUnit, Tuple};
+use crate::feedback::Site;
+use crate::host;
+use crate::opcodes::*;
+
+/// An instruction's guards have failed often in so many compilations before it gets the general form. The first time
+/// may be due to new kinds or versions.
+const MAX_STRIKES: u8 = 2;
+
+/// Positions count code units from the start of the code.
+#[derive(Clone, Copy)]
+pub(crate) struct Instruction {
+    /// The position of the first `EXTENDED_ARG`, if there is one.
+    pub(crate) start: usize,
+    pub(crate) end: usize,
+    /// The address of the opcode itself, which its inline cache follows.
+    address: usize,
+    /// The opcode as CPython has specialised it.
+    pub(crate) opcode: u8,
+    pub(crate) family: u8,
+    pub(crate) argument: usize,
+    pub(crate) site: Site,
+}
+
+impl Instruction {
+    pub(crate) fn is_observed(&self) -> bool {
+        self.site.runs > 0
+    }
+
+    pub(crate) fn mostly_leaves(&self) -> bool {
+        self.site.leaves > self.site.runs / 2
+    }
+
+    pub(crate) fn may_speculate(&self) -> bool {
+        self.site.strikes < MAX_STRIKES
+    }
+
+    /// Reads a word of the inline cache, from so many code units after the opcode.
+    pub(crate) fn cached_word(&self, unit: usize) -> usize {
+        host::word(self.address + unit * size_of::<CodeUnit>())
+    }
+
+    pub(crate) fn cached_unit(&self, unit: usize) -> usize {
+        self.cached_word(unit) & usize::from(u16::MAX)
+    }
+
+    /// Returns where the instruction continues if not at its end.
+    pub(crate) fn target(&self) -> Option<usize> {
+        match self.family {
+            JUMP_BACKWARD => Some(self.end - self.argument),
+            // An exhausted iterator skips `END_FOR`.
+            FOR_ITER => Some(self.end + self.argument + 1),
+            JUMP_FORWARD | POP_JUMP_IF_FALSE..=POP_JUMP_IF_TRUE => Some(self.end + self.argument),
+            // Some calls include the instruction after them.
+            CALL if self.start + usize::from(self.site.stride) == self.end + 1 => {
+                Some(self.end + 1)
+            }
+            _ => None,
+        }
+    }
+}
+
+pub(crate) struct Bytecode {
+    code: usize,
+    sites: usize,
+    pub(crate) variable_count: usize,
+    pub(crate) instructions: Vec<Instruction>,
+}
+
+impl Bytecode {
+    pub(crate) fn read(code: usize, sites: usize) -> Self {
+        let mut bytecode = Self {
+            code,
+            sites,
+            variable_count: host::word(code + offset_of!(Code, variable_count)),
+            instructions: Vec::new(),
+        };
+        let (units, mut position) = (host::word(code + offset_of!(Code, units)), 0);
+        while position < units {
+            let instruction = bytecode.decode(position);
+            position = instruction.end;
+            bytecode.instructions.push(instruction);
+        }
+        bytecode
+    }
+
+    fn decode(&self, start: usize) -> Instruction {
+        let (mut position, mut argument) = (start, 0);
+        loop {
+            let address = self.address_of(position);
+            let [opcode, low_byte, ..] = host::word(address).to_le_bytes();
+            assert!(opcode < MIN_INSTRUMENTED);
+            argument = argument << u8::BITS | usize::from(low_byte);
+            if opcode != EXTENDED_ARG {
+                let (family, length) = family_of(opcode);
+                return Instruction {
+                    start,
+                    end: position + length,
+                    address,
+                    opcode,
+                    family,
+                    argument,
+                    // SAFETY: The record has a site for each code unit.
+                    site: unsafe { host::read(self.site_address(start)) },
+                };
+            }
+            position += 1;
+        }
+    }
+
+    pub(crate) fn address_of(&self, position: usize) -> usize {
+        self.code + offset_of!(Code, instructions) + position * size_of::<CodeUnit>()
+    }
+
+    pub(crate) fn site_address(&self, position: usize) -> usize {
+        self.sites + position * size_of::<Site>()
+    }
+
+    /// Returns the index of the instruction that starts at `position`.
+    pub(crate) fn index_of(&self, position: usize) -> usize {
+        let index = (self.instructions).binary_search_by_key(&position, |it| it.start);
+        index.expect("jumps lead to instructions")
+    }
+
+    pub(crate) fn at(&self, position: usize) -> &Instruction {
+        &self.instructions[self.index_of(position)]
+    }
+
+    /// Returns a constant's address. It lives as long as the code, and so as long as the compiled function.
+    pub(crate) fn constant(&self, index: usize) -> usize {
+        let constants = host::word(self.code + offset_of!(Code, constants));
+        host::word(constants + offset_of!(Tuple, items) + index * size_of::<usize>())
+    }
+}
+
+/// Returns the unspecialised opcode, and the code units of its instructions.
+fn family_of(opcode: u8) -> (u8, usize) {
+    match opcode {
+        BINARY_OP
+        | BINARY_OP_INPLACE_ADD_UNICODE
+        | BINARY_OP_ADD_FLOAT..=BINARY_OP_SUBTRACT_INT => (BINARY_OP, units::BINARY_OP),
+        CALL_KW | CALL_KW_BOUND_METHOD..=CALL_KW_PY => (CALL_KW, units::CALL),
+        CALL | CALL_ALLOC_AND_ENTER_INIT..=CALL_ISINSTANCE | CALL_LEN..=CALL_TYPE_1 => {
+            (CALL, units::CALL)
+        }
+        COMPARE_OP | COMPARE_OP_FLOAT..=COMPARE_OP_STR => (COMPARE_OP, units::COMPARE_OP),
+        CONTAINS_OP | CONTAINS_OP_DICT | CONTAINS_OP_SET => (CONTAINS_OP, units::CONTAINS_OP),
+        FOR_ITER | FOR_ITER_GEN..=FOR_ITER_TUPLE => (FOR_ITER, units::FOR_ITER),
+        JUMP_BACKWARD | JUMP_BACKWARD_NO_JIT => (JUMP_BACKWARD, units::JUMP_BACKWARD),
+        LOAD_ATTR | LOAD_ATTR_CLASS..=LOAD_ATTR_WITH_HINT => (LOAD_ATTR, units::LOAD_ATTR),
+        LOAD_CONST_IMMORTAL | LOAD_CONST_MORTAL => (LOAD_CONST, 1),
+        LOAD_GLOBAL | LOAD_GLOBAL_BUILTIN | LOAD_GLOBAL_MODULE => (LOAD_GLOBAL, units::LOAD_GLOBAL),
+        LOAD_SUPER_ATTR | LOAD_SUPER_ATTR_ATTR | LOAD_SUPER_ATTR_METHOD => {
+            (LOAD_SUPER_ATTR, units::LOAD_SUPER_ATTR)
+        }
+        POP_JUMP_IF_FALSE..=POP_JUMP_IF_TRUE => (opcode, units::POP_JUMP),
+        SEND | SEND_GEN => (SEND, units::SEND),
+        STORE_ATTR | STORE_ATTR_INSTANCE_VALUE..=STORE_ATTR_WITH_HINT => {
+            (STORE_ATTR, units::STORE_ATTR)
+        }
+        STORE_SUBSCR | STORE_SUBSCR_DICT | STORE_SUBSCR_LIST_INT => {
+            (STORE_SUBSCR, units::STORE_SUBSCR)
+        }
+        TO_BOOL | TO_BOOL_ALWAYS_TRUE..=TO_BOOL_STR => (TO_BOOL, units::TO_BOOL),
+        UNPACK_SEQUENCE | UNPACK_SEQUENCE_LIST..=UNPACK_SEQUENCE_TWO_TUPLE => {
+            (UNPACK_SEQUENCE, units::UNPACK_SEQUENCE)
+        }
+        _ => (opcode, 1),
+    }
+}

@@ -1,0 +1,177 @@
+//! The functions that compiled code and its translator import. The linker exports each `compiled_NAME` from Pyodide.
+//!
+//! Variables may be unboxed while they run. So none of them may run Python code, read a variable that can hold a
+//! number, raise an exception or ask for a collection.
+
+use core::ptr::null_mut;
+
+use crate::arithmetic::of_reals_with_library;
+use crate::branches::set_pause_countdown;
+use crate::coverage::case;
+use crate::cpython::{
+    CodeUnit, FLOAT, Float, Frame, FreeList, INT, Int, Object, PyObject_Malloc, StackRef, Thread,
+    Type,
+};
+use crate::deallocation::{free_directly, free_leaf};
+use crate::dispatch;
+use crate::feedback::Site;
+use crate::free_lists::free_floats;
+use crate::library::of_real;
+use crate::machine::Machine;
+use crate::numbers::{self, write_int};
+use crate::records::switch;
+use crate::references::require;
+use crate::reserve::take_reserved_number;
+
+pub(crate) struct Step {
+    pub(crate) is_done: bool,
+    pub(crate) next: *mut CodeUnit,
+    /// An object that the driver must free once the frame is complete, or null.
+    pub(crate) dying: *mut Object,
+}
+
+pub(crate) static mut LAST_STEP: Step = unsafe { core::mem::zeroed() };
+
+/// Runs one instruction of the loop that stays within its frame, and describes the outcome in `LAST_STEP`. Returns the
+/// next instruction if compiled code may continue, and otherwise null.
+#[unsafe(export_name = "compiled_step")]
+#[inline(never)]
+pub(crate) unsafe extern "C" fn step(
+    thread: *mut Thread,
+    frame: *mut Frame,
+    next: *mut CodeUnit,
+    stack_end: *mut StackRef,
+) -> *mut CodeUnit {
+    loop {
+        let mut machine = Machine::new(thread, frame, next, stack_end);
+        machine.is_stepping = true;
+        let is_done = dispatch::step(&mut machine).is_some();
+        if !is_done && machine.balance_free_lists().is_some() {
+            continue;
+        }
+        (*frame).stack_end = machine.stack_end();
+        (LAST_STEP.is_done, LAST_STEP.next) = (is_done, machine.next);
+        if !machine.dying.is_null() {
+            free_or_defer(machine.dying);
+        }
+        let may_continue = is_done && LAST_STEP.dying.is_null();
+        return if may_continue {
+            machine.next
+        } else {
+            null_mut()
+        };
+    }
+}
+
+/// Frees what a step has released last, or leaves that to the driver if it needs CPython.
+#[inline(always)]
+pub(crate) unsafe fn free_or_defer(dying: *mut Object) {
+    if free_directly(dying).is_none() {
+        LAST_STEP.dying = dying;
+    }
+}
+
+/// Returns a number whose value the caller must set. Without memory, compiled code ends at its next backward jump, and
+/// is not entered again during this job. CPython then meets the lack of memory itself.
+#[cold]
+unsafe fn allocate_number(class: *const Type, bytes: usize) -> *mut Object {
+    let mut number = PyObject_Malloc(bytes);
+    if number.is_null() {
+        switch(false);
+        set_pause_countdown(1);
+        number = take_reserved_number();
+    }
+    number.write(Object { count: 1, class });
+    number
+}
+
+#[unsafe(export_name = "compiled_new_float")]
+unsafe extern "C" fn new_float(value: f64) -> StackRef {
+    let float = FreeList::pop(free_floats());
+    let float = float.unwrap_or_else(|| case(allocate_number(FLOAT, size_of::<Float>())));
+    (*float.cast::<Float>()).value = value;
+    StackRef(float as usize)
+}
+
+#[unsafe(export_name = "compiled_new_int")]
+unsafe extern "C" fn new_int(value: i64) -> StackRef {
+    numbers::new_int(value).unwrap_or_else(|| {
+        let int = case(allocate_number(INT, size_of::<Int>()));
+        write_int(int.cast(), value);
+        StackRef(int as usize)
+    })
+}
+
+/// Reads an integer whose magnitude has at most 63 bits. Returns `i64::MIN` for any other object.
+#[unsafe(export_name = "compiled_read_int")]
+unsafe extern "C" fn read_int(object: *mut Object) -> i64 {
+    case(numbers::int(object)).unwrap_or(i64::MIN)
+}
+
+/// Frees an object that has one reference, unless that needs CPython. In that case it may have lost some of its items,
+/// so the instruction that releases it must run next.
+#[unsafe(export_name = "compiled_free")]
+unsafe extern "C" fn free(object: *mut Object) -> bool {
+    case(free_directly(object)).is_some()
+}
+
+/// Replaces the item in a container's `slot`, unless there is none, or freeing it could free others.
+#[inline(always)]
+unsafe fn replace(slot: *mut *mut Object, new: impl FnOnce() -> *mut Object) -> Option<()> {
+    require(!(*slot).is_null())?;
+    let old = StackRef::taken(*slot);
+    match old.is_unique() {
+        true => free_leaf(old.object())?,
+        false => old.release_shared(),
+    }
+    *slot = new();
+    Some(())
+}
+
+/// Moves `value` into `slot`. The reference may be borrowed from the item that it replaces.
+#[unsafe(export_name = "compiled_store")]
+unsafe extern "C" fn store(slot: *mut *mut Object, value: StackRef) -> bool {
+    if *slot == value.object() {
+        case(value).release_shared();
+        return true;
+    }
+    case(replace(slot, || value.into_object())).is_some()
+}
+
+#[unsafe(export_name = "compiled_store_int")]
+unsafe extern "C" fn store_int(slot: *mut *mut Object, value: i64) -> bool {
+    case(replace(slot, || new_int(value).object())).is_some()
+}
+
+#[unsafe(export_name = "compiled_store_float")]
+unsafe extern "C" fn store_float(slot: *mut *mut Object, value: f64) -> bool {
+    let old = *slot;
+    if !old.is_null() && (*old).count == 1 && (*old).class == FLOAT {
+        (*old.cast::<Float>()).value = case(value);
+        return true;
+    }
+    case(replace(slot, || new_float(value).object())).is_some()
+}
+
+/// Applies `**` or `%`. Returns NaN where the loop would leave.
+#[unsafe(export_name = "compiled_real_operator")]
+unsafe extern "C" fn real_operator(left: f64, right: f64, operator: usize) -> f64 {
+    case(of_reals_with_library(operator, left, right)).unwrap_or(f64::NAN)
+}
+
+/// Calls a function of the module `math`. Returns NaN where the loop would leave.
+#[unsafe(export_name = "compiled_real_function")]
+unsafe extern "C" fn real_function(argument: f64, definition: usize) -> f64 {
+    case(of_real(definition, argument)).unwrap_or(f64::NAN)
+}
+
+/// Lets the translator, which has a memory of its own, read Python's.
+#[unsafe(export_name = "compiled_read")]
+unsafe extern "C" fn read(address: *const u32) -> u32 {
+    address.read_unaligned()
+}
+
+#[unsafe(export_name = "compiled_set_entry")]
+unsafe extern "C" fn set_entry(site: *mut Site, entry: u32) {
+    (*site).entry = entry as u16;
+}
