@@ -108,6 +108,16 @@ def test_legacy_generator_draws_the_local_integers(science):
     assert [(it.dtype, it.tolist()) for it in there] == [(np.int64, it.tolist()) for it in draw(limits)]
 
 
+def test_float_seeds_the_same_sequence_as_on_this_machine(real_pool):
+    import random
+
+    def draw(seeds):
+        return [(random.Random(it).random(), random.seed(it) or random.random()) for it in seeds]
+
+    seeds = [0.0, 0.1, -0.1, 1.0, -1.0, 2.0**61, 1e300, 5e-324, -float("inf"), 1799999999.123, 7, "text"]
+    assert real_pool.submit(draw, seeds).result() == draw(seeds)
+
+
 def test_remaining_limits_of_32_bits_are_named(science, real_pool):
     import numpy as np
     import pandas as pd
