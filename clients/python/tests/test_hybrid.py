@@ -182,6 +182,16 @@ def test_lambda_that_the_pool_cannot_pickle_runs_on_a_device(state, directory, p
     assert output == ["[-1, -2]"] and sides(messages) == (0, 2)
 
 
+def test_subclass_of_a_pool_gets_devices_unless_it_replaces_the_machinery(state, directory):
+    body = """
+        from multiprocessing.pool import Pool, ThreadPool
+        for base in Pool, ProcessPoolExecutor, ThreadPool:
+            with type("Own", (base,), {"describe": repr})(1) as pool:
+                print(*pool.map(lambda _: is_device(), [1]))
+    """
+    assert run(directory, body, "--hybrid")[0] == ["True", "True", "False"]
+
+
 def test_hybrid_pools_keep_the_behaviour_of_standard_pools(state, directory):
     state.workers = []
     definitions = """

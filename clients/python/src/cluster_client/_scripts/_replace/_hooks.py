@@ -1,6 +1,7 @@
 """Patches the pool classes themselves, because programs and libraries may have imported them already.
 
-The patches are permanent, but do nothing outside a `replace_pools` block. Subclasses stay local.
+The patches are permanent, but do nothing outside a `replace_pools` block. A subclass stays local, unless the block is
+hybrid and the subclass leaves the pool's machinery as it is.
 """
 
 from __future__ import annotations
@@ -15,6 +16,8 @@ from ..._common._import_hooks import when_imported
 from ..._packing._pickling._definitions import named
 from ._modes import Redirect, Share
 from ._replacement import Replacement, active, current
+
+_OPENING = ("open_pool", "open_executor")
 
 
 @functools.cache
@@ -43,7 +46,10 @@ def _patch(owner: Any, name: str, hook: str) -> None:
     @functools.wraps(function)
     def patched(self: Any, /, *args: Any, **kwargs: Any) -> Any:
         call = functools.partial(function.__get__(self), *args, **kwargs)
-        if self is not owner and type(self) is not owner:
+        is_subclass = self is not owner and type(self) is not owner
+        if is_subclass and not (
+            hook in _OPENING and active and active[-1].is_hybrid and _only_wraps(type(self), owner)
+        ):
             return call()
         block = current()
         if block is None:
@@ -54,6 +60,14 @@ def _patch(owner: Any, name: str, hook: str) -> None:
         setattr(owner, name, patched)
     else:
         setattr(owner, name, classmethod(patched))
+
+
+def _only_wraps(kind: type, base: type) -> bool:
+    """Whether a subclass starts its processes and moves its tasks as `base` does, unlike a pool of threads."""
+    machinery = {name for name in vars(base) if name == "Process" or (name[0] == "_" and not name.endswith("__"))}
+    machinery.discard("_abc_impl")
+    added = [it for it in kind.__mro__ if it not in base.__mro__]
+    return all(machinery.isdisjoint(vars(it)) and not it.__module__.startswith("cluster_client.") for it in added)
 
 
 def _patch_loky(loky: Any) -> None:

@@ -60,7 +60,7 @@ class Share:
         self._block = block
 
     def open_pool(self, pool: Any, original: Original) -> None:
-        pickler = importlib.import_module("..reduction", type(pool).__module__).ForkingPickler
+        pickler = importlib.import_module("..reduction", original.func.__module__).ForkingPickler
         pool.Process = Processes(functools.partial(self._wrapped_initializer, pickler))
         # The thread that replaces processes also waits on the pipe of results, which it does not read, so it spins
         # while one is unread. With short calls, that takes most of this process's CPU time.
