@@ -37,7 +37,7 @@ const PYTHON_SCRIPTS = find('worker-wasm/languages/python/*.js', 'clients/python
 
 /** Built-ins that the scripts use only after testing for them. */
 const OPTIONAL = [
-  'wakeLock', 'locks', 'request', 'release', 'released', 'storage', 'estimate', 'getDirectory', 'OffscreenCanvas', 'getContext',
+  'wakeLock', 'request', 'release', 'released', 'storage', 'estimate', 'getDirectory', 'OffscreenCanvas', 'getContext',
   'randomUUID', 'reason', 'dispose', 'transferSize', 'decodedBodySize',
 ];
 /** Built-ins of `sandbox/trampoline/boundary/polyfills.js`. */
