@@ -11,8 +11,14 @@ const hashOf = (bytes) => createHash('sha256').update(bytes).digest('hex');
 const sleep = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
 const OVER_LIMIT = { name: 'OverDataLimit' };
 
+// A clock by which every piece is quick, so that their sizes do not depend on the load.
+function countingClock() {
+  let ms = 0;
+  return { now: () => ms++ };
+}
+
 // The scripts in a page of their own, where long timers run at `speed`. Pages with the same `storage` share a device.
-function tab({ limit = Infinity, storage = new Map(), speed = 1, performance = globalThis.performance } = {}) {
+function tab({ limit = Infinity, storage = new Map(), speed = 1, performance = countingClock() } = {}) {
   const localStorage = { getItem: (key) => storage.get(key), setItem: (key, value) => storage.set(key, value) };
   const scope = {};
   const faster = (callback, ms) => setTimeout(callback, ms > 500 ? ms / speed : ms);
@@ -132,7 +138,7 @@ test('nothing moves of a transfer that exceeds the limit', async (context) => {
 
 test('repeats of an upload end at the limit', async (context) => {
   const link = await target(context, { statuses: Array(100).fill(503) });
-  await assert.rejects(uploadLarge(tab({ limit: 3_300_000, speed: 1000 }), link), OVER_LIMIT);
+  await assert.rejects(uploadLarge(tab({ limit: 3_300_000, speed: 10 }), link), OVER_LIMIT);
   assert.ok(link.carried > 250_000 && link.carried <= 3_300_000, String(link.carried));
 });
 
@@ -207,6 +213,8 @@ test('a later page goes on with the count of the day, and the next day starts at
 test('a dormant worker closes its download, and continues it when it wakes', async (context) => {
   let isClosed = false;
   const fail = (response) => {
+    // If little had been read before the pause, the rest is too long for one response too.
+    if (isClosed) return response.destroy();
     response.on('close', () => (isClosed = true));
     scope.setDormant(true);
   };
