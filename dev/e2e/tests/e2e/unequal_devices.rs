@@ -91,6 +91,34 @@ async fn only_checked_and_deterministic_jobs_get_another_math() -> Result<()> {
     cluster.close().await
 }
 
+mod firefox {
+    use super::*;
+
+    /// The WebKit of these tests is too old for Python.
+    #[tokio::test(flavor = "multi_thread")]
+    async fn two_engines_agree_on_compiled_python() -> Result<()> {
+        let cluster = Cluster::start().await?;
+        let invite = cluster.api().invite_url()?;
+        let firefox = Browser::launch(BrowserKind::Firefox).await?;
+        let mut tabs = Vec::new();
+        for browser in [&cluster.browser, &firefox] {
+            tabs.push(WorkerTab::join(browser, &invite).await?);
+        }
+        let code = include_str!("../../python/hot_loops.py");
+        let request =
+            json!({"language": "python", "code": code, "redundancy": "quorum", "quorum": 2});
+        let accepted = cluster.api().post("/api/jobs/run", &request)?;
+        let job = text(&accepted.body, "jobId")?;
+        let result = cluster.api().result(job, JOB_LIMIT).await?;
+        assert_eq!(result["returnValue"][0], 418_196_451, "{result}");
+        let checks = &cluster.api().job(job)?["checks"];
+        assert_eq!(checks["checked"], 1, "{checks}");
+        assert_eq!(checks["differing"], 0, "{checks}");
+        firefox.close().await?;
+        cluster.close().await
+    }
+}
+
 mod old_webkit {
     use super::*;
 
@@ -117,17 +145,6 @@ mod old_webkit {
             value["date"],
             "Thu Jan 01 1970 01:00:00 GMT+0100 (centraleuropeisk normaltid)"
         );
-        let checks = &cluster.api().job(job)?["checks"];
-        assert_eq!(checks["checked"], 1, "{checks}");
-        assert_eq!(checks["differing"], 0, "{checks}");
-
-        let code = include_str!("../../python/hot_loops.py");
-        let request =
-            json!({"language": "python", "code": code, "redundancy": "quorum", "quorum": 3});
-        let accepted = cluster.api().post("/api/jobs/run", &request)?;
-        let job = text(&accepted.body, "jobId")?;
-        let result = cluster.api().result(job, JOB_LIMIT).await?;
-        assert_eq!(result["returnValue"][0], 418_196_451, "{result}");
         let checks = &cluster.api().job(job)?["checks"];
         assert_eq!(checks["checked"], 1, "{checks}");
         assert_eq!(checks["differing"], 0, "{checks}");
