@@ -120,7 +120,7 @@ const told = ({ status = '1', us = '0', value = '', fields = [] }) => {
     argsType: 'object',
     logs,
     output: { text, truncated: false, bytes: text.length },
-    error: message === undefined ? null : { message: message.replace(/^compile: /, '') + place, stack },
+    error: message === undefined ? null : { message: message.replace(/^compile: /, '') + place, stack, kind: texts('k')[0] },
     notes: texts('n'),
   });
   return `${run.slice(0, -1)},"returnValue":${value || 'null'}}`;

@@ -198,7 +198,9 @@ fn job_row(job: &JobState, now: UnixMillis) -> Row {
         counts: counts
             .or((job.failures > 0).then(|| "1 run failed".into()))
             .unwrap_or_default(),
-        has_failures: failed > 0 || condition.outcome == Some(JobOutcome::Error),
+        has_failures: failed > 0
+            || job.doubt.is_some()
+            || condition.outcome == Some(JobOutcome::Error),
         shards_at_stake: if has_items { 0 } else { completed },
         devices: job.workers,
         actions: Action::ALL.into_iter().filter(applies).collect(),

@@ -169,12 +169,12 @@ impl ShardGrid<'_> {
     }
 }
 
-/// Finds the shard that a job's error blames. The statistics lack it, because it was never completed.
-pub fn fatal_error(job_error: &str) -> Option<ShardError> {
+/// Returns the error that has ended a job. The statistics lack it, because it was never completed.
+pub fn fatal_error(failure: &ShardFailure) -> Option<ShardError> {
     // The shard that reaches the failure limit is completed.
-    let failure = ShardFailure::in_job_error(job_error).filter(|it| it.failure_limit.is_none())?;
+    let message = failure.message.clone();
     Some(ShardError {
-        message: failure.message.into(),
+        message: message.filter(|_| failure.failure_limit.is_none())?,
         line: None,
         count: 1,
         first_shard: failure.shard,

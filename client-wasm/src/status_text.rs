@@ -2,7 +2,7 @@
 
 use http_api::{
     CallCounts, Checked, ControlState, JobCondition, JobOutcome, JobStatus, RunEnvelope,
-    SessionStatus, ShardCounts, ShardFailure, WaitReason,
+    SessionStatus, ShardCounts, WaitReason,
 };
 use shared::ids::{Digest32, WorkerId};
 
@@ -51,6 +51,15 @@ pub fn status(job: &FollowedJob) -> String {
             "Cancelled.".to_owned()
         }
         JobStatus::Failed => "Failed.".to_owned(),
+        JobStatus::Done if let Some(doubt) = &state.doubt => match condition.outcome {
+            Some(JobOutcome::Error) => format!("Failed: {doubt}."),
+            _ => format!("The result may be wrong, because {doubt}."),
+        },
+        JobStatus::Done if condition.is_unjudged() && job.failures() == 0 => {
+            "Done. Not judged yet: the program looked for files or variables that devices lack. \
+             If it was submitted from a terminal, `cluster results` there tells whether that matters."
+                .to_owned()
+        }
         JobStatus::Done if condition.outcome == Some(JobOutcome::Error) => match job.shards() {
             Some(_) => format!("Failed: no {unit} succeeded."),
             None => "The script failed.".to_owned(),
@@ -263,9 +272,6 @@ pub fn job_error(error: &str, unit: &str) -> Option<String> {
     if error == "stopped_by_client" {
         return None;
     }
-    if let Some(failure) = ShardFailure::in_job_error(error) {
-        return Some(failure.describe(unit));
-    }
     Some(match error.strip_prefix("reducer_error:") {
         Some(why) => {
             let why = why.replacen(" Shard ", &format!(" {} ", format::capitalized(unit)), 1);
@@ -431,11 +437,6 @@ mod tests {
     #[test]
     fn job_error_codes_become_messages() {
         assert_eq!(job_error("stopped_by_client", "shard"), None);
-        let typo = "reducer_error:field 'x' must be numeric. Shard 4 had failed with exit code 1: ReferenceError: y (line 2)";
-        assert_eq!(
-            job_error(typo, "shard").unwrap(),
-            "ReferenceError: y (line 2)\nThis error in shard 4 ended the job."
-        );
         assert_eq!(
             job_error(
                 "reducer_error:sum reducer field 'x' must be numeric.",

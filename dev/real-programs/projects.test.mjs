@@ -21,7 +21,7 @@ const rowsOf = (text) => String(text).trim().split('\n').map((line) => JSON.pars
 const failureOf = (...args) => cluster(...args).then(({ stdout }) => assert.fail(`it printed ${stdout}`), ({ stderr }) => stderr);
 /** Returns the result of a program that looks for a local file which was not sent. */
 const runWithoutFile = (...args) => cluster('run', ...args).then(() => assert.fail('it succeeded'), ({ code, stdout, stderr }) => {
-  assert.match(stderr, /which you have and did not send/);
+  assert.match(stderr, /which was not sent/);
   assert.equal(code, 4);
   return JSON.parse(stdout);
 });

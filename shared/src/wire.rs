@@ -5,6 +5,8 @@
 
 mod briefing;
 pub mod buffers;
+mod failure_kind;
+mod misses;
 mod out_of_memory;
 mod to_server;
 mod to_worker;
@@ -13,6 +15,8 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 pub use briefing::{Briefing, BriefingRequest, DeviceRecord, JobNote, MAX_BRIEFED_JOBS, Totals};
+pub use failure_kind::FailureKind;
+pub use misses::{MAX_PATTERN_DEPTH, Misses};
 pub use out_of_memory::is_out_of_memory;
 pub use to_server::{
     Credential, DeviceFacts, ErrorText, FULL_PROGRESS, Hello, Rejected, RejectionReason,

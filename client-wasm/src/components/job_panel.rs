@@ -71,7 +71,8 @@ fn ActiveJob() -> impl IntoView {
     let status = store.select(|state| state.job.as_ref().map(status_text::status));
     let error = store.select(|state| {
         let job = state.job.as_ref()?.state.as_ref()?;
-        status_text::job_error(job.error.as_ref()?, job.unit())
+        (job.error_message.clone())
+            .or_else(|| status_text::job_error(job.error.as_ref()?, job.unit()))
     });
     let notes =
         store.select(|state| status_text::notes(&state.job.as_ref()?.state.as_ref()?.notes));
@@ -89,7 +90,8 @@ fn ActiveJob() -> impl IntoView {
     let tone = store.select(|state| {
         let job = state.job.as_ref()?;
         let has_thrown = job.condition().outcome == Some(JobOutcome::Error);
-        let has_failed = has_thrown || (job.is_over() && job.failures() > 0);
+        let is_rejected = job.state.as_ref().is_some_and(|it| it.doubt.is_some());
+        let has_failed = has_thrown || is_rejected || (job.is_over() && job.failures() > 0);
         has_failed.then(|| "error".to_owned())
     });
     let standing = el("div#job-standing")

@@ -56,7 +56,9 @@ fn details(store: Store, id: JobId) -> AnyView {
                 is_over.get().map_or(OFTEN, |_| SLOWLY)
             })
             .following(is_over),
-            job_error: store.select(|state| state.job.as_ref()?.state.as_ref()?.error.clone()),
+            fatal: store.select(|state| {
+                crate::shard_map::fatal_error(state.job.as_ref()?.state.as_ref()?.failure.as_ref()?)
+            }),
         });
     Effect::new(move |_| {
         if let Some(timeline) = timeline.get() {

@@ -5,6 +5,8 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::verdict::VerdictState;
+
 /// What a job or script is doing, or how it ended.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
@@ -33,6 +35,9 @@ pub struct JobCondition {
     /// How it ended; omitted until then.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub outcome: Option<JobOutcome>,
+    /// Whether its results await or have failed their submitter's verdict; omitted if they count, and until the end.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub verdict: Option<VerdictState>,
 }
 
 /// The reason why a job waits. Later releases may add reasons.
@@ -95,6 +100,8 @@ pub enum JobOutcome {
     PartlyFailed,
     /// The job failed as a whole, its single run threw, or every shard, item or call failed.
     Error,
+    /// It ran to its end, but its submitter has rejected the results, because the program lacked or lost something.
+    Doubted,
     /// It was cancelled.
     Cancelled,
     /// An outcome that this release does not know.
@@ -114,6 +121,11 @@ impl JobCondition {
     pub fn held_up_by(self) -> Option<WaitReason> {
         self.waits_for
             .filter(|reason| !self.working || *reason == WaitReason::Loading)
+    }
+
+    /// Whether the job has results on which its submitter has yet to give a verdict.
+    pub fn is_unjudged(self) -> bool {
+        self.verdict == Some(VerdictState::Pending) && self.outcome != Some(JobOutcome::Error)
     }
 
     /// Whether the work stands still until somebody connects or resumes a device.
@@ -152,7 +164,8 @@ impl JobCondition {
         let abandoned = self
             .load_abandoned
             .then(|| "a device gave up loading it".to_owned());
-        [stalled, abandoned, preempted, removed]
+        let unjudged = self.is_unjudged().then(|| "not judged yet".to_owned());
+        [stalled, abandoned, preempted, removed, unjudged]
             .into_iter()
             .flatten()
             .collect()
@@ -235,6 +248,7 @@ impl JobOutcome {
             Self::NoHit => Some("nothing found"),
             Self::PartlyFailed => Some("partly failed"),
             Self::Error => Some("failed"),
+            Self::Doubted => Some("in doubt"),
             Self::Cancelled => Some("cancelled"),
             Self::Unknown => None,
         }

@@ -5,7 +5,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use shared::limits::{MAX_LOG_LINES, MAX_OUTPUT_CHARS};
-use shared::wire::{ErrorText, ResultDetails, ResultStatus, ShardResult};
+use shared::wire::{ErrorText, FailureKind, ResultDetails, ResultStatus, ShardResult};
 
 use super::results::{COMPILE_ERROR_PREFIX, compile_error_position};
 
@@ -49,6 +49,13 @@ pub struct ScriptError {
     /// The error's name, such as `TypeError`; absent if the thrown value was not an error.
     #[serde(rename = "type", default, skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
+    /// The kind of failure; omitted if it is `other`.
+    #[serde(
+        rename = "kind",
+        default,
+        skip_serializing_if = "FailureKind::is_other"
+    )]
+    pub failure_kind: FailureKind,
     /// The error message.
     pub message: String,
     /// The stack trace, if the engine provides one.
@@ -76,6 +83,7 @@ impl From<ErrorText> for ScriptError {
         }
         Self {
             name,
+            failure_kind: FailureKind::Other,
             message,
             stack,
         }
@@ -140,7 +148,13 @@ impl RunEnvelope {
             args_type: json_type(args).to_owned(),
             logs: details.logs.clone(),
             output: Output::of(&details.logs),
-            error: details.error.clone().map(ScriptError::from),
+            error: details.error.clone().map(|text| ScriptError {
+                // The exit code says that a run timed out.
+                failure_kind: Some(result.failure_kind())
+                    .filter(|it| *it != FailureKind::Timeout)
+                    .unwrap_or_default(),
+                ..text.into()
+            }),
             notes: details.notes.clone(),
             stats: stats(result.status, value, details),
         }

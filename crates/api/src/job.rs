@@ -17,7 +17,7 @@ use shared::task::JobSpec;
 use super::submit::ExecutionModel;
 use super::{
     Checked, ControlState, IsoTime, JobCondition, JobStatus, ReducedResult, ReducerView,
-    RunEnvelope,
+    RunEnvelope, ShardFailure,
 };
 
 /// Response to submitting an `add` job.
@@ -102,6 +102,12 @@ pub struct JobState {
     /// If a shard's failure ended the job, the same reason for people: it begins with the program's own error.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error_message: Option<String>,
+    /// The failure of a shard that ended the job, as fields.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub failure: Option<Box<ShardFailure>>,
+    /// The reason why the results do not count, in words for people; only if the condition's `verdict` is `rejected`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub doubt: Option<String>,
     /// The reduced result of the shards completed so far; only for an unfinished or failed sharded job, and not with
     /// `collect`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -480,6 +486,8 @@ mod tests {
             result: None,
             error: None,
             error_message: None,
+            failure: None,
+            doubt: None,
             partial: None,
             condition: Default::default(),
             waiting: None,

@@ -59,6 +59,7 @@ pub mod time_zone;
 mod timeline;
 mod upload_limits;
 pub mod validation;
+mod verdict;
 mod workers;
 
 pub use calls::{CALLS_CONTENT_TYPE, CallsProgress, CallsRequest};
@@ -124,6 +125,10 @@ pub use timeline::{
     Loss, LossCause, Span, SpanKind, Timeline, TimelineDevice, Verdict, device_label,
 };
 pub use upload_limits::{UploadLimits, size_remedy};
+pub use verdict::{
+    JobMisses, JobVerdict, PathBase, PathQuestion, Questions, VerdictState, is_machine_variable,
+    matches_name,
+};
 pub use workers::{
     BannedWorker, WorkerActivity, WorkerCondition, WorkerControlled, WorkerList, WorkerRow,
     WorkerState,

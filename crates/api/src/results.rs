@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use shared::browser::TIMEOUT_KIND;
 use shared::stack_trace::without_sandbox_frames;
-use shared::wire::{ResultStatus, ShardResult};
+use shared::wire::{FailureKind, Misses, ResultStatus, ShardResult};
 
 /// The supported result formats.
 pub const RESULT_FORMATS: &str = "ndjson, json, csv, xlsx, parquet, zip";
@@ -31,6 +31,9 @@ pub struct ResultLine {
     /// The error, if there is no value.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error: Option<ItemError>,
+    /// What the program lacked; only for a command line, and beside a note or an error.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub misses: Option<Box<Misses>>,
     /// The last line of a followed stream. Reconnect if the stream ends without it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub end: Option<ResultsEnd>,
@@ -44,6 +47,13 @@ pub struct ItemError {
     /// run.
     #[serde(rename = "type")]
     pub kind: String,
+    /// The kind of failure; omitted if it is `other`.
+    #[serde(
+        rename = "kind",
+        default,
+        skip_serializing_if = "FailureKind::is_other"
+    )]
+    pub failure_kind: FailureKind,
     /// The message, without the class.
     pub message: String,
     /// Line number, from 1.
@@ -77,14 +87,10 @@ impl ItemError {
         };
         let attempts = details.map(|details| details.attempts);
         Some(Self {
+            failure_kind: result.failure_kind(),
             attempts: attempts.filter(|attempts| *attempts > 0),
             ..error
         })
-    }
-
-    /// Returns whether the code failed to compile, in which case a retry on another device would fail too.
-    pub fn is_compile_error(&self) -> bool {
-        self.stack.as_deref().and_then(after_file_name).is_some()
     }
 
     /// Returns a one-line description, with the source position.
@@ -97,6 +103,7 @@ impl ItemError {
     fn plain(kind: &str, message: &str) -> Self {
         Self {
             kind: kind.to_owned(),
+            failure_kind: FailureKind::Other,
             message: message.to_owned(),
             line: None,
             column: None,
@@ -255,16 +262,13 @@ mod tests {
             firefox.stack.as_deref(),
             Some("score@job.js:12:3\nanonymous@job.js:20:1")
         );
-        assert!(!chromium.is_compile_error() && !firefox.is_compile_error());
     }
 
     #[test]
-    fn compile_errors_are_recognised() {
+    fn compile_error_has_its_position() {
         let error = threw("SyntaxError: Unexpected token ')'", Some("job.js:2:8"));
-        assert!(error.is_compile_error());
         assert_eq!(error.kind, "SyntaxError");
         assert_eq!((error.line, error.column), (Some(2), Some(8)));
-        assert!(threw("SyntaxError: x", Some("job.js:")).is_compile_error());
         for message in ["SyntaxError: x: y", "compile: SyntaxError: x: y"] {
             let error = threw(message, Some("job.js:12:5"));
             assert_eq!(error.summary(), "SyntaxError in line 12, column 5: x: y");
@@ -277,9 +281,7 @@ mod tests {
                      1 / x\nZeroDivisionError: division by zero\njob.py:5:3";
         let error = threw("ZeroDivisionError: division by zero", Some(stack));
         assert_eq!((error.line, error.column), (Some(5), Some(3)));
-        assert!(!error.is_compile_error() && !error.stack.unwrap().contains("job.py:"));
-        assert!(threw("SyntaxError: x", Some("job.py:1:9")).is_compile_error());
-        assert!(threw("TypeError: no module", Some("job.wasm:")).is_compile_error());
+        assert!(!error.stack.unwrap().contains("job.py:"));
     }
 
     #[test]

@@ -1,38 +1,45 @@
-//! The error of a shard that has ended its job.
+//! The failure of a shard that has ended its job.
 //!
-//! A job's `error` is stored as text, whose start programs read. It names the rule that ended the job first, and
-//! the program's own error last. People need the opposite order.
+//! A job's `error` names the rule that ended the job first, and the program's own error last. People need the opposite
+//! order, and programs need fields.
 
-/// A shard's error, as a job's `error` quotes it.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct ShardFailure<'e> {
+use serde::{Deserialize, Serialize};
+use shared::wire::{FailureKind, ShardResult};
+
+/// The failure that has ended a job.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+pub struct ShardFailure {
+    /// The index of the shard.
     pub shard: u64,
-    /// The program's own error. It comes from a device, and may have any characters.
-    pub message: &'e str,
+    /// The kind of its failure.
+    pub kind: FailureKind,
+    /// The program's own error, which may have any characters. Absent if the job's `error` says all.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub message: Option<String>,
     /// The job's `maxFailures`, if this failure has reached it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failure_limit: Option<u64>,
 }
 
-impl<'e> ShardFailure<'e> {
-    /// Parses a job's `error`. Returns `None` unless a shard's failure has ended the job.
-    pub fn in_job_error(error: &'e str) -> Option<Self> {
-        let (mut failure_limit, mut cause) = (None, "failed after ");
-        let blame = if let Some(rest) = error.strip_prefix("reducer_error:") {
-            cause = "had failed with exit code ";
-            rest.split_once(" Shard ")?.1
-        } else if let Some(rest) = error.strip_prefix("The failure limit of ") {
-            let (limit, rest) = rest.split_once(" was reached; shard ")?;
-            (failure_limit, cause) = (Some(limit.parse().ok()?), "failed with");
-            rest
-        } else {
-            error.strip_prefix("Shard ")?
-        };
-        let (shard, rest) = blame.split_once(' ')?;
-        Some(Self {
-            shard: shard.parse().ok()?,
-            message: rest.strip_prefix(cause)?.split_once(": ")?.1,
-            failure_limit,
-        })
+impl ShardFailure {
+    /// Describes the failed `result` of a shard.
+    pub fn of(shard: u64, result: &ShardResult) -> Self {
+        Self {
+            message: Some(result.error_message().unwrap_or("no message").to_owned()),
+            ..Self::of_kind(shard, result.failure_kind())
+        }
+    }
+
+    /// Describes a failure that the job's `error` already words for people.
+    pub const fn of_kind(shard: u64, kind: FailureKind) -> Self {
+        Self {
+            shard,
+            kind,
+            message: None,
+            failure_limit: None,
+        }
     }
 
     /// Says what the failure did to the job, as a clause. `unit` is `shard` or `item`.
@@ -47,47 +54,27 @@ impl<'e> ShardFailure<'e> {
     }
 
     /// Returns the program's error, and then its consequence on a line of its own.
-    pub fn describe(&self, unit: &str) -> String {
+    pub fn describe(&self, unit: &str) -> Option<String> {
         let mut consequence = self.consequence(unit);
         consequence[..1].make_ascii_uppercase();
-        format!("{}\n{consequence}.", self.message)
+        Some(format!("{}\n{consequence}.", self.message.as_ref()?))
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use shared::wire::ResultStatus;
+
     use super::*;
 
     #[test]
     fn description_begins_with_the_programs_error() {
-        for (error, expected) in [
-            (
-                "reducer_error:sum reducer field 'hits' must be numeric. Shard 4 had failed with exit code 1: Error: a: b (line 2)",
-                "Error: a: b (line 2)\nThis error in item 4 ended the job.",
-            ),
-            (
-                "Shard 7 failed after 3/3 attempts: Error: Shard 1 failed after all: x",
-                "Error: Shard 1 failed after all: x\nThis error in item 7 ended the job.",
-            ),
-            (
-                "The failure limit of 3 was reached; shard 9 failed with: boom",
-                "boom\nThis error in item 9 reached the failure limit of 3.",
-            ),
-        ] {
-            let failure = ShardFailure::in_job_error(error).unwrap();
-            assert_eq!(failure.describe("item"), expected);
-        }
-    }
-
-    #[test]
-    fn other_errors_blame_no_shard() {
-        for error in [
-            "stopped_by_client",
-            "The failure limit of 3 was reached",
-            "SyntaxError in line 1: Shard 1 failed after 3/3 attempts: x",
-            "reducer_error:sum reducer field 'hits' must be numeric. Shard 2 returned \" Shard 1 had failed with exit code 1: x\"",
-        ] {
-            assert_eq!(ShardFailure::in_job_error(error), None, "{error}");
-        }
+        let result = ShardResult::failed(ResultStatus::Threw, 1, "boom".into());
+        let mut failure = ShardFailure::of(9, &result);
+        let text = failure.describe("item").unwrap();
+        assert_eq!(text, "boom\nThis error in item 9 ended the job.");
+        failure.failure_limit = Some(3);
+        let text = failure.describe("item").unwrap();
+        assert!(text.ends_with("item 9 reached the failure limit of 3."));
     }
 }

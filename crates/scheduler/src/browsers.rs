@@ -38,7 +38,7 @@ pub(crate) fn generation(browser: BrowserKind) -> u32 {
 
 /// Orders the failures of one shard by how likely they describe the program and not the device.
 fn relevance(browser: BrowserKind, failure: &ShardResult) -> (bool, bool, u32) {
-    let has_compiled = ItemError::of(failure).is_some_and(|it| !it.is_compile_error());
+    let has_compiled = !failure.has_returned() && !failure.failure_kind().fails_everywhere();
     let has_thrown = failure.status == ResultStatus::Threw && !failure.is_out_of_memory();
     (has_compiled, has_thrown, generation(browser))
 }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use http_api::{Checked, ShardError};
+use http_api::{Checked, ShardError, ShardFailure};
 use range_set_blaze::RangeSetBlaze;
 use shared::browser::{Browser, Incompatibility};
 use shared::features::FeatureSet;
@@ -12,7 +12,9 @@ use shared::language::Language;
 use shared::plan::Plan;
 use shared::reduce::{Reducer, ReducerState};
 use shared::time::Millis;
-use shared::wire::{AttemptRange, Disposed, Held, Rejected, ResultBatch, ShardResult, ShardUpdate};
+use shared::wire::{
+    AttemptRange, Disposed, Held, Misses, Rejected, ResultBatch, ShardResult, ShardUpdate,
+};
 
 use crate::group::Group;
 use crate::resources::Resources;
@@ -441,6 +443,10 @@ pub struct Delta {
     pub rows: ShardResults,
     /// The errors of the completed shards that failed, which the store adds to the job's.
     pub errors: Vec<ShardError>,
+    /// What shards have lacked, which the store adds to the job's record. Successive equal records are listed once.
+    pub misses: Vec<(u64, Misses)>,
+    /// The failure of a shard, if that is why this delta ends the job.
+    pub failure: Option<Box<ShardFailure>>,
     /// The job's total of failed shards after this delta.
     pub failed_shards: u64,
     /// The reducer state after this delta; `None` if unchanged.

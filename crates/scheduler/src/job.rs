@@ -16,14 +16,14 @@ mod verifiers;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use http_api::Checked;
+use http_api::{Checked, ShardFailure};
 use range_set_blaze::RangeSetBlaze;
 use shared::ids::{JobId, WorkerId, WorkerSessionId};
 use shared::job::Policy;
 use shared::plan::Plan;
 use shared::reduce::{Reducer, ReducerState};
 use shared::time::Millis;
-use shared::wire::Disposition;
+use shared::wire::{Disposition, ResultStatus, ShardResult};
 
 use crate::candidates::{Active, Candidates, Exclusions};
 use crate::checks::Checks;
@@ -582,13 +582,23 @@ impl Job {
             return;
         }
         let cause = "worker lost while running it";
-        self.end(JobEnd::Failed(match self.plan {
-            Plan::Single => cause.into(),
-            Plan::Sharded(_) => given_up(shard, cause),
-        }));
+        match self.plan {
+            Plan::Single => self.end(JobEnd::Failed(cause.into())),
+            Plan::Sharded(_) => {
+                let result = ShardResult::failed(ResultStatus::ExecutorFailed, 0, cause.into());
+                self.end_for(ShardFailure::of(shard, &result), given_up(shard, cause));
+            }
+        }
+    }
+
+    /// Fails the job because of a shard. `error` is the job's.
+    fn end_for(&mut self, failure: ShardFailure, error: String) {
+        self.end(JobEnd::Failed(error));
+        self.batch.failure = Some(Box::new(failure));
     }
 
     fn end(&mut self, end: JobEnd) {
+        self.batch.failure = None;
         self.batch.end = Some(end);
         self.is_ending = true;
     }

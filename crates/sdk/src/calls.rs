@@ -307,6 +307,17 @@ impl Client {
         self.post(&format!("/api/jobs/{job}/retry"), &json!({}))
     }
 
+    /// Returns what a job's shards have lacked so far.
+    pub fn job_misses(&self, job: &str) -> Result<http_api::JobMisses, CallError> {
+        self.get(&format!("/api/jobs/{job}/misses"))
+    }
+
+    /// Stores the verdict on a job that has ended.
+    pub fn judge_job(&self, job: &str, verdict: &http_api::JobVerdict) -> Result<(), CallError> {
+        self.post(&format!("/api/jobs/{job}/verdict"), verdict)
+            .map(|IgnoredAny| ())
+    }
+
     /// Deletes an ended job with its results.
     pub fn delete_job(&self, job: &str) -> Result<(), CallError> {
         self.check_revision()?;

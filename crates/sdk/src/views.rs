@@ -53,6 +53,7 @@ pub struct JobView {
     #[serde(default)]
     pub task: TaskSummary,
     pub error: Option<String>,
+    pub failure: Option<http_api::ShardFailure>,
     #[serde(default)]
     pub notes: Vec<String>,
     #[serde(default)]

@@ -29,6 +29,7 @@ macro_rules! with_contract {
                 deltas_accumulate_and_survive_reopening,
                 repeated_delta_is_applied_once,
                 errors_accumulate_until_their_shards_are_retried,
+                misses_outlast_a_retry_and_a_reuse_but_a_verdict_does_not,
                 result_rows_are_paged_by_shard_without_duplicates,
                 result_rows_are_paged_in_arrival_order,
                 out_of_order_delta_is_rejected,

@@ -1,13 +1,16 @@
-//! The JSON in a job's column `checks`: its cross-check statistics, the browsers that cannot run it, and its first errors.
+//! The JSON in a job's column `checks`: its cross-check statistics, the browsers that cannot run it, its first errors,
+//! and its record of misses.
 //!
 //! The statistics are the object's own fields, as in releases that stored nothing else. Those ignore the other fields.
 
-use http_api::{Checked, ShardError};
+use http_api::{Checked, ShardError, ShardFailure};
 use serde::{Deserialize, Serialize};
 use shared::browser::Incompatibility;
 use shared::ids::JobId;
 
+use crate::merged_deltas::MergedDelta;
 use crate::sql::{Sql, SqlResult};
+use crate::verdicts::JobRecord;
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize)]
 pub(crate) struct Findings {
@@ -17,6 +20,10 @@ pub(crate) struct Findings {
     pub(crate) incompatible: Vec<Incompatibility>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) errors: Vec<ShardError>,
+    #[serde(skip_serializing_if = "JobRecord::is_empty")]
+    pub(crate) record: JobRecord,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) failure: Option<Box<ShardFailure>>,
 }
 
 #[derive(Deserialize)]
@@ -27,6 +34,9 @@ struct Read {
     incompatible: Vec<Incompatibility>,
     #[serde(default)]
     errors: Vec<ShardError>,
+    #[serde(default)]
+    record: JobRecord,
+    failure: Option<Box<ShardFailure>>,
 }
 
 impl Findings {
@@ -46,6 +56,8 @@ impl Findings {
             checked: checked.transpose()?,
             incompatible: read.incompatible,
             errors: read.errors,
+            record: read.record,
+            failure: read.failure,
         })
     }
 
@@ -55,19 +67,41 @@ impl Findings {
         }
     }
 
+    /// Adds what the shards of some deltas have reported.
+    pub(crate) fn add_reports(&mut self, merged: &MergedDelta<'_>) {
+        self.add_errors(&merged.errors);
+        for (shard, misses) in &merged.misses {
+            self.record.add(*shard, misses);
+        }
+        self.failure.clone_from(&merged.last.failure);
+    }
+
+    /// Prepares a retry. The record stays, because the other shards' results do.
+    pub(crate) fn reopen(&mut self) {
+        self.errors.clear();
+        self.record.verdict = None;
+    }
+
     /// Changes the findings in a job's row, which must be locked.
     pub(crate) fn update(
         db: &mut dyn Sql,
         job: JobId,
         change: impl FnOnce(&mut Self),
     ) -> SqlResult<()> {
+        let stored = Self::read(db, job)?;
+        let mut findings = stored.clone();
+        change(&mut findings);
+        if findings != stored {
+            let sql = "UPDATE job_states SET checks = $2 WHERE job = $1";
+            db.execute(sql, &[job.as_bytes(), &findings.encode()])?;
+        }
+        Ok(())
+    }
+
+    pub(crate) fn read(db: &mut dyn Sql, job: JobId) -> SqlResult<Self> {
         let sql = "SELECT checks FROM job_states WHERE job = $1";
         let json = db.first(sql, &[job.as_bytes()], |row| row.text("checks"))?;
-        let mut findings = Self::decode(json.flatten().as_deref().map(str::as_bytes))?;
-        change(&mut findings);
-        let sql = "UPDATE job_states SET checks = $2 WHERE job = $1";
-        db.execute(sql, &[job.as_bytes(), &findings.encode()])
-            .map(drop)
+        Ok(Self::decode(json.flatten().as_deref().map(str::as_bytes))?)
     }
 }
 

@@ -1,6 +1,6 @@
 //! Jobs: the submitted spec, and the accumulated deltas from the scheduler.
 
-use http_api::{Checked, ShardError, TaskBrief};
+use http_api::{Checked, ShardError, ShardFailure, TaskBrief};
 use range_set_blaze::RangeSetBlaze;
 use scheduler::{Delta, Ending, Granted, NodeShards};
 use shared::browser::Incompatibility;
@@ -13,6 +13,7 @@ use shared::wire::ShardResult;
 
 use super::idempotency::IdempotencyRecord;
 use crate::error::{StoreError, StoreFuture};
+use crate::verdicts::JobRecord;
 use crate::viewer::Ownership;
 
 /// A callback for a delta's commit outcome. It is called once, on any thread, and must not block.
@@ -107,6 +108,9 @@ pub struct StoredJob {
     pub incompatible: Vec<Incompatibility>,
     /// The first errors of its failed shards.
     pub errors: Vec<ShardError>,
+    pub record: JobRecord,
+    /// The failure of a shard that has ended the job.
+    pub failure: Option<Box<ShardFailure>>,
     /// The number of workers that contributed to a sharded job that has ended, if known.
     pub workers: Option<u64>,
 }

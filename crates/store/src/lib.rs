@@ -45,6 +45,7 @@ pub mod sqlite;
 mod sweeper;
 mod tables;
 mod timelines;
+mod verdicts;
 mod viewer;
 mod workers;
 mod write_health;
@@ -73,6 +74,7 @@ pub use refusals::NewRefusal;
 pub use reuse::{ReusedRange, ReusedResults, Reusing};
 pub use scripts::{NewReport, ReportDetail, SCRIPT_IDLE_MS, StoredReport, StoredSession};
 pub use timelines::{MAX_TIMELINE_PARTS, TimelineKey, TimelineSubject};
+pub use verdicts::JobRecord;
 pub use viewer::{Ownership, Viewer};
 pub use workers::{Admission, Entry, EntryInvite, IsHere, nobody};
 
@@ -95,6 +97,7 @@ use reputation::ReputationStore;
 use reuse::ReuseStore;
 use scripts::ScriptStore;
 use timelines::TimelineStore;
+use verdicts::VerdictStore;
 use workers::WorkerStore;
 
 /// The database. Its methods queue work and return at once; writes fail with [`StoreError::Busy`] if the queue is full.
@@ -113,6 +116,7 @@ pub trait Store:
     + BlobIndex
     + CheckpointStore
     + LogStore
+    + VerdictStore
     + TimelineStore
     + ScriptStore
     + KeyStore

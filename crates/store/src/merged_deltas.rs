@@ -10,7 +10,7 @@ use range_set_blaze::RangeSetBlaze;
 use scheduler::{Claim, Delta, JobEnd};
 use shared::ids::{JobId, ShardIndex};
 use shared::reduce::ReducerState;
-use shared::wire::ShardResult;
+use shared::wire::{Misses, ShardResult};
 
 use super::jobs::Sharing;
 use super::writer::CommitOutcome;
@@ -31,6 +31,7 @@ pub(super) struct MergedDelta<'d> {
     pub(super) skipped: RangeSetBlaze<u64>,
     pub(super) rows: Vec<&'d [(ShardIndex, ShardResult)]>,
     pub(super) errors: Vec<ShardError>,
+    pub(super) misses: Vec<&'d (u64, Misses)>,
     pub(super) reducer_state: Option<&'d ReducerState>,
     /// The sequence number and claim of the delta that requests or releases shards. There is at most one, because the
     /// next waits for its outcome.
@@ -97,6 +98,7 @@ impl<'d> MergedDelta<'d> {
             skipped: delta.skipped.clone(),
             rows: vec![&delta.rows],
             errors: delta.errors.clone(),
+            misses: delta.misses.iter().collect(),
             reducer_state: delta.reducer_state.as_ref(),
             asks: asks(delta),
             pause_request: pause_request(delta),
@@ -109,11 +111,17 @@ impl<'d> MergedDelta<'d> {
         !matches!(self.last.end, Some(JobEnd::Failed(_)))
     }
 
+    /// Whether shards have reported anything that belongs among the job's findings.
+    pub(super) const fn has_reports(&self) -> bool {
+        !self.errors.is_empty() || !self.misses.is_empty() || self.last.failure.is_some()
+    }
+
     fn add(&mut self, delta: &'d Delta) {
         self.completed |= &delta.completed;
         self.skipped |= &delta.skipped;
         self.rows.push(&delta.rows);
         self.errors.extend_from_slice(&delta.errors);
+        self.misses.extend(&delta.misses);
         self.reducer_state = delta.reducer_state.as_ref().or(self.reducer_state);
         self.asks = asks(delta).or(self.asks);
         self.pause_request = pause_request(delta).or(self.pause_request);

@@ -29,6 +29,7 @@ mod scripts;
 pub(crate) mod sweep;
 mod timelines;
 mod unused_blobs;
+mod verdicts;
 mod worker_ids;
 mod workers;
 

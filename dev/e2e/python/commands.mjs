@@ -23,7 +23,7 @@ export function commandJob(code, { shared: others = {}, modules = {}, env = {} }
   const files = {
     ...modules,
     ...Object.fromEntries(Object.values(shared).map((content, number) => [`.cluster/files/${number}`, content])),
-    '.cluster/command.json': JSON.stringify({ argv0: 'script.py', cwd: '/work', env, ...layoutOf(shared) }),
+    '.cluster/command.json': JSON.stringify({ argv0: 'script.py', cwd: '/work', env, okExit: [0], ...layoutOf(shared) }),
     '.cluster/paths.json': JSON.stringify(Object.fromEntries(Object.keys(shared).map((path, number) => [absolute(path), `.cluster/files/${number}`]))),
   };
   return job(code, { files, hasItems: true });

@@ -98,6 +98,8 @@ export async function startExecutor(cache = {}, hasUnsafeWasmGc = false, members
   const lines = [];
   /** @type {Uint8Array[]} */
   const buffers = [];
+  /** @type {string[]} Each entry of the record of misses, as `KIND NAME`. */
+  const misses = [];
   let itemFiles = filesOf({});
   const host = {
     console: {
@@ -106,6 +108,7 @@ export async function startExecutor(cache = {}, hasUnsafeWasmGc = false, members
     },
     hasUnsafeWasmGc,
     hold() {},
+    lack: (/** @type {string} */ kind, name = '') => void misses.push(`${kind} ${name}`),
     restartClock() {},
     // This process's globals are also those of the tests.
     keepRealm: () => () => true,
@@ -142,7 +145,7 @@ export async function startExecutor(cache = {}, hasUnsafeWasmGc = false, members
     await runtime.preload(first, async () => turn);
     return grown;
   }
-  return { runtime, call, compile, lines, buffers };
+  return { runtime, call, compile, lines, buffers, misses };
 }
 
 /** @typedef {{ bytecode: Record<string, Buffer>, snapshots: Record<string, Buffer>, maxSnapshotBytes: number }} Device */

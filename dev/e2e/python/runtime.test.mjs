@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { job, program, startExecutor, wheel, wheels } from './executor.mjs';
 
-const { call, runtime, lines, buffers } = await startExecutor();
+const { call, runtime, lines, buffers, misses } = await startExecutor();
 const counter = 'print("top")\ncalls = []\ndef run(n=0):\n  calls.append(n)\n  return calls\n';
 
 test('a module is reused by later jobs, with their arguments', async () => {
@@ -303,38 +303,50 @@ test('an extension module that the engine rejects is an ImportError that names t
 });
 
 /** Returns a function that runs `body` for an item, and returns the reason for its failure, or an empty string. */
-async function doubtsOf(body, { top = '', caller } = {}) {
-  const files = caller ? { '.cluster-caller.json': JSON.stringify({ paths: [], variables: [], ...caller }) } : {};
-  const run = await runtime.load(job(`import glob, os, pathlib\n${top}\ndef run(item):\n  ${body}`, { hasItems: true, files }));
+async function doubtsOf(body, { top = '', files = {} } = {}) {
+  const run = await runtime.load(job(`import base64, glob, os, pathlib, tempfile\n${top}\ndef run(item):\n  ${body}`, { hasItems: true, files }));
   return (item = 1) => {
+    misses.length = 0;
     const reply = run(JSON.stringify(item), 0, 1, 0);
     return reply[0] === '=' ? '' : JSON.parse(reply.slice(1))[0];
   };
 }
 
-test("a shard fails if it misses one of its caller's files or variables", async () => {
-  const caller = { paths: ['calibration.txt', 'tables/*', 'run_*', '/srv/lab/a.csv', '/tmp', '.'], variables: ['SCALE'] };
-  for (const [body, cause] of [
-    ['return os.path.exists("calibration.txt")', /"calibration.txt".*--file/],
-    ['return glob.glob("tables/*.csv")', /"tables\/\*"/],
-    ['return pathlib.Path(f"run_{item}.log").is_file()', /"run_\*"/],
-    ['return os.path.exists("/srv/lab/a.csv")', /"\/srv\/lab\/a.csv"/],
-    ['return glob.glob("*.csv")', /listed the working directory/],
-    ['return os.getenv("SCALE", "1")', /variable SCALE.*--arg/],
-    ['return os.path.exists("absent.txt"), os.path.exists("/tmp/absent"), os.getenv("UNSET")', /^$/],
-    ['assert os.listdir("/data") == []', /^$/],
-  ]) assert.match((await doubtsOf(body, { caller }))(), cause, body);
-  const cached = await doubtsOf('return FACTOR', { top: 'FACTOR = os.getenv("SCALE", "1")', caller });
-  for (const item of [1, 2]) assert.match(cached(item), /^DeviceDiffers: .*SCALE/);
-  assert.equal((await doubtsOf('return os.getenv("SCALE")'))(), '');
-  assert.match((await doubtsOf('return os.path.exists(item["path"])'))({ path: 'photos/a.png' }), /"photos"/);
+test('a shard records the paths, directories and variables that it lacks', async () => {
+  for (const [body, expected] of [
+    ['return os.path.exists("calibration.txt")', ['paths ./calibration.txt']],
+    ['open("tables/a.csv")', ['paths ./tables/a.csv']],
+    ['open("a.csv")', ['paths ./a.csv']],
+    ['return pathlib.Path("../../a").is_file(), (pathlib.Path.home() / "b").exists()', ['paths ./../../a', 'paths /~/b']],
+    ['return os.path.exists(os.path.abspath("../a"))', ['paths ../a', 'paths /home/a']],
+    ['return glob.glob("*.csv")', ['directories .']],
+    ['return list(pathlib.Path().iterdir()) and 0', ['directories .']],
+    ['return os.getenv("SCALE", "1"), len(dict(os.environ))', ['variables SCALE', 'variables *']],
+    ['assert os.listdir("/data") == []', []],
+    ['with tempfile.TemporaryDirectory(dir="/tmp") as it: return os.path.exists(it + "/a")', []],
+  ]) {
+    (await doubtsOf(body))();
+    assert.deepEqual(misses, expected, body);
+  }
+  const cached = await doubtsOf('return FACTOR', { top: 'FACTOR = os.getenv("SCALE", "1")' });
+  for (const item of [1, 2]) assert.deepEqual([cached(item), misses], ['', ['variables SCALE']]);
+});
+
+test("a job's files are in the working directory and at their typed paths, until the next job", async () => {
+  const files = { 'rates.json': '19', '.cluster/paths.json': JSON.stringify({ '/home/pyodide/ref/rates.json': 'rates.json' }) };
+  const code = 'import os\n[os.path.exists(it) for it in ("rates.json", "ref/rates.json", "/data/rates.json", "ref")]';
+  assert.deepEqual(await call(job(code, { files })), [true, true, true, true]);
+  assert.deepEqual(await call(job(code)), [false, false, false, false]);
 });
 
 test('a shard fails if it writes a file, unless that was only a step on the way', async () => {
   const doubtOf = async (body) => (await doubtsOf(body))();
   assert.match(await doubtOf('open("a.txt", "w").close()'), /^DeviceDiffers: the program wrote "a.txt".*several files/);
   assert.match(await doubtOf('open("b", "w").close(); os.rename("b", "c"); return {1}'), /wrote "c"/);
+  assert.match(await doubtOf('path = pathlib.Path("g"); path.write_text("text"); return len(path.read_text())'), /wrote "g"/);
   for (const body of [
+    'path = pathlib.Path("h"); path.write_text("é\\n"); return {"text": path.read_text()}',
+    'path = pathlib.Path("i"); path.write_bytes(b"\\xff"); return base64.b64encode(path.read_bytes()).decode()',
     'path = pathlib.Path("d.png"); path.write_bytes(b"x"); return path.read_bytes()',
     'open("e", "w").close(); os.remove("e")',
     'open("/tmp/f", "w").close(); open(".cache", "w").close(); open("/dev/null", "w").close()',

@@ -25,6 +25,7 @@ mod stored_file;
 mod stream;
 mod submit;
 mod typed_names;
+mod verdict;
 
 pub(crate) use archive::{remove, retry};
 pub(crate) use calls::calls;
@@ -39,3 +40,4 @@ pub(crate) use shards::shards;
 pub(crate) use show::show;
 pub(crate) use stream::stream;
 pub(crate) use submit::{submit_add, submit_run_js};
+pub(crate) use verdict::{judge, misses};

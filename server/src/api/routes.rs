@@ -4,10 +4,10 @@ use http_api::{
     AddCreated, AuthCheck, CALLS_CONTENT_TYPE, CallsRequest, ClusterMetrics, Connection,
     Controlled, DatasetItems, DatasetList, DatasetView, DeviceNaming, DeviceSelection,
     DevicesPaused, FileList, FileStored, GroupList, Health, InviteCreated, InviteList,
-    InviteRequest, InviteRevoked, JobCreated, JobList, JobShards, JobState, KeyCreated, KeyList,
-    KeyRequest, NodeList, PackageList, PublicConfig, RESULT_FORMATS, RunJsRequest, RunRequest,
-    SessionList, SessionReport, SessionReported, SessionView, Stopped, Timeline, UploadOffset,
-    WorkerControlled, WorkerList,
+    InviteRequest, InviteRevoked, JobCreated, JobList, JobMisses, JobShards, JobState, JobVerdict,
+    KeyCreated, KeyList, KeyRequest, NodeList, PackageList, PublicConfig, RESULT_FORMATS,
+    RunJsRequest, RunRequest, SessionList, SessionReport, SessionReported, SessionView, Stopped,
+    Timeline, UploadOffset, WorkerControlled, WorkerList,
 };
 use serde_json::{Value, json};
 use shared::job::Operands;
@@ -218,8 +218,22 @@ fn jobs_and_results() -> Vec<Route> {
             Operation::submit("Retries the failed items or shards of a finished job")
                 .gives::<JobCreated>(200)
                 .error(404, UNKNOWN_JOB)
-                .error(409, "the job has not ended, or nothing failed")
+                .error(409, "the job has not ended, nothing failed, or its results are rejected")
                 .error(410, INPUT_GONE),
+        ),
+        at("/api/jobs/{job}/misses").get(
+            jobs::misses,
+            Operation::read("Returns the files and variables that a job's shards have lacked")
+                .gives::<JobMisses>(200)
+                .error(404, UNKNOWN_JOB),
+        ),
+        at("/api/jobs/{job}/verdict").post(
+            jobs::judge,
+            Operation::submit("Accepts or rejects the results of a job that has lacked something")
+                .takes::<JobVerdict>(json!({"recordId": "0".repeat(64)}))
+                .gives::<JobState>(200)
+                .error(404, UNKNOWN_JOB)
+                .error(409, "the job has not ended, or its record has changed"),
         ),
         at("/api/jobs/{job}/stream").get(
             jobs::stream,

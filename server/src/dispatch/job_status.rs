@@ -6,8 +6,11 @@
 mod tests;
 mod waiting_text;
 
-use http_api::{ControlState, JobCondition, JobOutcome, JobStatus, WaitReason};
+use http_api::{
+    ControlState, JobCondition, JobOutcome, JobStatus, Questions, VerdictState, WaitReason,
+};
 use scheduler::{BlockedReason, Ending, JobProgress};
+use shared::language::Language;
 use shared::plan::Plan;
 use store::StoredJob;
 
@@ -79,6 +82,7 @@ pub(super) fn condition(progress: &JobProgress, facts: Circumstances) -> JobCond
         load_abandoned: facts.is_load_abandoned,
         key_removed: facts.is_key_removed,
         outcome: None,
+        verdict: None,
     }
 }
 
@@ -93,6 +97,7 @@ pub(crate) fn condition_of_stored(stored: &StoredJob, is_key_removed: bool) -> J
         waits_for: outcome.is_none().then_some(reason),
         key_removed: is_key_removed,
         outcome,
+        verdict: verdict(stored),
         ..JobCondition::default()
     }
 }
@@ -100,8 +105,64 @@ pub(crate) fn condition_of_stored(stored: &StoredJob, is_key_removed: bool) -> J
 /// Returns `None` for an unfinished job.
 pub(crate) fn outcome_of_stored(stored: &StoredJob) -> Option<JobOutcome> {
     let ending = stored.outcome.as_ref()?.ending();
-    let counts = (stored.progress.completed, stored.progress.failed_shards);
-    Some(outcome(ending, counts, stored.has_hit()))
+    let failed_commands = stored.record.misses.failed_commands;
+    let failed = stored.progress.failed_shards + failed_commands;
+    let plain = outcome(
+        ending,
+        (stored.progress.completed, failed),
+        stored.has_hit(),
+    );
+    let has_results = !matches!(plain, JobOutcome::Error | JobOutcome::Cancelled);
+    Some(
+        match has_results && failed_commands == 0 && doubt(stored).is_some() {
+            true => JobOutcome::Doubted,
+            false => plain,
+        },
+    )
+}
+
+/// Returns the questions that a job's record raises about its submitter's machine.
+pub(crate) fn questions(stored: &StoredJob) -> Questions {
+    let misses = &stored.record.misses;
+    let Some(program) = stored.spec.program() else {
+        return Questions::of(misses, Language::Javascript);
+    };
+    // A Python function is `job.py` on a device, so a name that it derives from `__file__` begins with `job`.
+    let stem = program.name.strip_suffix(".py").unwrap_or("*");
+    let rests = misses
+        .paths
+        .iter()
+        .filter_map(|it| it.strip_prefix("./job"));
+    let derived = rests
+        .filter(|rest| program.language == Language::Python && rest.starts_with(['.', '_', '-']))
+        .map(|rest| format!("{stem}{rest}"));
+    let mut misses = misses.clone();
+    misses.paths.extend(derived);
+    Questions::of(&misses, program.language)
+}
+
+/// Returns the reason why the results of an ended job do not count. Failed command lines need no submitter's verdict.
+pub(crate) fn doubt(stored: &StoredJob) -> Option<String> {
+    let given = stored.record.verdict.as_ref();
+    let (failed, total) = (
+        stored.record.misses.failed_commands,
+        stored.progress.completed,
+    );
+    given.and_then(|it| it.doubt.clone()).or_else(|| {
+        (failed > 0 && stored.outcome.is_some())
+            .then(|| format!("{failed} of {total} items ended with an exit code of failure"))
+    })
+}
+
+fn verdict(stored: &StoredJob) -> Option<VerdictState> {
+    if stored.outcome.as_ref()?.ending() == Ending::Cancelled {
+        return None;
+    }
+    if doubt(stored).is_some() {
+        return Some(VerdictState::Rejected);
+    }
+    let is_pending = stored.record.verdict.is_none() && !questions(stored).is_empty();
+    is_pending.then_some(VerdictState::Pending)
 }
 
 /// `completed` includes the `failed` shards. `has_hit` is `None` unless the job is a search.

@@ -84,6 +84,9 @@ fn cut(details: &mut ResultDetails) {
             truncate(stack, MAX_ERROR_CHARS);
         }
     }
+    if let Some(misses) = &mut details.misses {
+        misses.fit_shard();
+    }
     if let Some(return_type) = &mut details.return_type {
         truncate(return_type, MAX_TYPE_CHARS);
     }

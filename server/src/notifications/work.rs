@@ -137,6 +137,7 @@ const fn ending(outcome: JobOutcome) -> &'static str {
         JobOutcome::NoHit => "has found nothing",
         JobOutcome::PartlyFailed => "has partly failed",
         JobOutcome::Error => "has failed",
+        JobOutcome::Doubted => "has results that are in doubt",
         JobOutcome::Cancelled => "was cancelled",
         JobOutcome::Unknown => "has ended",
     }

@@ -144,6 +144,8 @@ fn probes(method: &str, path: &str) -> Vec<Probe> {
         | "DELETE /jobs/{job}"
         | "GET /jobs/{job}/request"
         | "POST /jobs/{job}/retry"
+        | "GET /jobs/{job}/misses"
+        | "POST /jobs/{job}/verdict"
         | "GET /jobs/{job}/stream"
         | "GET /jobs/{job}/shards"
         | "GET /jobs/{job}/logs"

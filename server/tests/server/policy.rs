@@ -109,6 +109,8 @@ async fn fail_policy_fails_the_job_on_shard_error() {
     let for_people =
         [3, 7].map(|shard| json!(format!("boom\nThis error in shard {shard} ended the job.")));
     assert!(for_people.contains(&state["errorMessage"]), "{state}");
+    let fields = [3, 7].map(|shard| json!({"shard": shard, "kind": "other", "message": "boom"}));
+    assert!(fields.contains(&state["failure"]), "{state}");
 }
 
 #[tokio::test]

@@ -1,6 +1,6 @@
 //! Recognition of a failed allocation among a program's errors.
 
-use super::{ResultStatus, ShardResult};
+use super::{FailureKind, ResultStatus, ShardResult};
 
 /// Lower-case parts of the messages of browsers, Python, Emscripten, and the allocators of compiled languages.
 const MESSAGES: [&str; 19] = [
@@ -26,6 +26,20 @@ const MESSAGES: [&str; 19] = [
 ];
 
 impl ShardResult {
+    /// Returns the kind of a failed run: that which the runtime has named, or else that which the result shows.
+    pub fn failure_kind(&self) -> FailureKind {
+        let named = self.details.as_ref().map_or_default(|it| it.kind);
+        match self.status {
+            ResultStatus::TimedOut if self.is_load_timeout() => FailureKind::LoadTimeout,
+            ResultStatus::TimedOut => FailureKind::Timeout,
+            ResultStatus::Threw if !named.is_other() => named,
+            ResultStatus::Threw if self.is_out_of_memory() => FailureKind::OutOfMemory,
+            ResultStatus::Threw | ResultStatus::Returned | ResultStatus::ExecutorFailed => {
+                FailureKind::Other
+            }
+        }
+    }
+
     /// Whether the run seems to have failed for lack of memory. Job code can fake that, so it may only earn a limited
     /// number of further attempts.
     pub fn is_out_of_memory(&self) -> bool {

@@ -4,6 +4,8 @@ use serde::{Deserialize, Serialize};
 use serde_bytes::ByteBuf;
 
 use super::briefing::BriefingRequest;
+use super::failure_kind::FailureKind;
+use super::misses::Misses;
 use super::{AttemptRange, Held, ProtocolVersion};
 use crate::features::FeatureSet;
 use crate::ids::{AttemptId, JobId, Nonce, WorkerId, WorkerSecret};
@@ -209,9 +211,6 @@ const ROW_BYTES: u64 = 64;
 /// Overhead per line of text, in bytes.
 const LINE_BYTES: usize = size_of::<String>();
 
-/// The start of the error of a device that has given up loading a job.
-const LOAD_TIMEOUT: &str = "Loading the program and its packages took more than";
-
 /// The result of one run.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct ShardResult {
@@ -243,19 +242,29 @@ impl ShardResult {
 
     /// Creates the result of a shard whose job did not load within `limit_ms`.
     pub fn load_timeout(limit_ms: u64) -> Self {
-        let message = format!("{LOAD_TIMEOUT} {} seconds", limit_ms / 1000);
-        Self::failed(
-            ResultStatus::TimedOut,
-            limit_ms.saturating_mul(1000),
-            message,
-        )
+        let message = format!(
+            "Loading the program and its packages took more than {} seconds",
+            limit_ms / 1000
+        );
+        let duration_us = limit_ms.saturating_mul(1000);
+        Self::failed(ResultStatus::TimedOut, duration_us, message).of_kind(FailureKind::LoadTimeout)
+    }
+
+    /// Sets the kind of a failure.
+    #[must_use]
+    pub fn of_kind(mut self, kind: FailureKind) -> Self {
+        self.details.get_or_insert_default().kind = kind;
+        self
     }
 
     pub fn is_load_timeout(&self) -> bool {
         self.status == ResultStatus::TimedOut
-            && self
-                .error_message()
-                .is_some_and(|it| it.starts_with(LOAD_TIMEOUT))
+            && (self.details.as_ref()).is_some_and(|it| it.kind == FailureKind::LoadTimeout)
+    }
+
+    /// Returns what the program lacked, if anything.
+    pub fn misses(&self) -> Option<&Misses> {
+        self.details.as_ref()?.misses.as_deref()
     }
 
     pub fn has_returned(&self) -> bool {
@@ -337,6 +346,10 @@ pub struct ResultDetails {
     pub logs: Vec<String>,
     /// Console lines that were dropped.
     pub dropped_logs: u32,
+    /// The kind of `error`, if the runtime knows more than the status says.
+    pub kind: FailureKind,
+    /// What the program lacked, if anything.
+    pub misses: Option<Box<Misses>>,
     /// The bytes that the value refers to by index. The gateway inlines them ([`super::buffers`]).
     pub buffers: Vec<ByteBuf>,
     /// Attempts made on a permanently failed shard; 0 if not counted. Set by the server, and not part of the
@@ -354,7 +367,8 @@ impl ResultDetails {
         });
         let lines = self.notes.iter().chain(&self.logs);
         let texts = lines.chain(&self.return_type).chain(error);
-        texts.map(|text| text.len() + LINE_BYTES).sum()
+        let misses = self.misses.as_ref().map_or(0, |it| it.bytes());
+        misses + texts.map(|text| text.len() + LINE_BYTES).sum::<usize>()
     }
 }
 

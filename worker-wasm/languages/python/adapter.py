@@ -165,14 +165,26 @@ def message_of(error):
 
 
 def explain(error, is_compiled):
-    """Class and message, and a stack that ends with the place. It begins with the place where no device can do better."""
+    """Class and message, and a stack that ends with the place. Then the kind of failure, if it has one."""
     try:
         message = message_of(error)
     except Exception:
         message = 'its message cannot be shown'
     place = place_of(error)
     stack = f'{stack_of(error)}\n{place}' if is_compiled else place or f'{FILE}:'
-    return '!' + json.dumps([f'{type(error).__name__}: {message}', stack])
+    return '!' + json.dumps([f'{type(error).__name__}: {message}', stack, *_kind_of(error, message, is_compiled)])
+
+
+def _kind_of(error: BaseException, message: str, is_compiled: bool) -> list[str]:
+    """Returns a `FailureKind` of `shared/src/wire/failure_kind.rs`, or nothing."""
+    if isinstance(error, ModuleNotFoundError) and (error.name or '').partition('.')[0] not in sys.stdlib_module_names:
+        return ['missing-module' if is_compiled else 'missing-package']
+    if not is_compiled:
+        return ['invalid']
+    if isinstance(error, RecursionError):
+        return ['recursion']
+    # CPython has no class for this error.
+    return ['index-overflow'] if isinstance(error, OverflowError) and 'index-sized integer' in message else []
 
 
 def no_input(prompt='', /):

@@ -4,15 +4,14 @@
 /**
  * @typedef {{ size: number, bytes: () => Uint8Array }} CommandFile
  * @typedef {{ directories: string[], modified: Record<string, number> }} Layout
- * @typedef {Layout & { env: Record<string, string> }} CommandSettings
+ * @typedef {Layout & { cwd: string, env: Record<string, string>, okExit: number[] }} CommandSettings
  */
 
 const COMMAND_FILE = '.cluster/command.json';
 const PATHS_FILE = '.cluster/paths.json';
-/** The interpreter's own directories. Libraries keep their caches in the home directory. */
+/** The interpreter's own directories. Early imports keep their caches in its home directory. */
 const INTERPRETER_PATHS = [SITE_PACKAGES.replace('/site-packages', ''), '/proc', '/.parked', '/home/pyodide', '/data/.cluster'];
 const MAX_STREAM_BYTES = 256 << 20;
-const MAX_LOOKUPS = 1000;
 
 /** @type {(file: CommandFile) => any} */
 const jsonOf = (file) => JSON.parse(new TextDecoder().decode(file.bytes()));
@@ -54,34 +53,22 @@ function writtenPaths({ FS }, changed) {
     // A pipe is in no directory.
     if (node.parent.contents?.[node.name] === node && !nodes.has(path)) nodesBelow(node, path, nodes.set(path, node));
   }
-  const isOfScript = (/** @type {string} */ path) => !INTERPRETER_PATHS.some((it) => `${path}/`.startsWith(`${it}/`));
+  const isOfScript = (/** @type {string} */ path) => !path.startsWith('/~/.') && !INTERPRETER_PATHS.some((it) => `${path}/`.startsWith(`${it}/`));
   return [...nodes].filter(([path, node]) => FS.isFile(node.mode) && isOfScript(path)).map(([path]) => path);
 }
 
 /**
- * Records the paths that code looks for in vain, and the directories that it lists, until `stop` is called.
- * @param {Pyodide} python
+ * Tells `verdict` the directories that code lists, also compiled code, until the returned function is called.
+ * @type {(python: Pyodide, verdict: Verdict) => () => void}
  */
-function watchLookups({ FS }) {
+function watchListings({ FS }, verdict) {
   const operations = FS.filesystems.MEMFS.ops_table.dir.node;
-  const { lookup, readdir } = operations;
-  /** @type {Set<string>[]} */
-  const [missed, listed] = [new Set(), new Set()];
-  /** @type {(paths: Set<string>, directory: FileNode, name: string) => void} */
-  const record = (paths, directory, name) => {
-    const path = `${FS.getPath(directory).replace(/\/$/, '')}/${name}`;
-    if (paths.size < MAX_LOOKUPS && !path.startsWith('/lib/')) paths.add(path);
-  };
-  // The file system calls `lookup` only for a name that it does not know.
-  operations.lookup = (/** @type {FileNode} */ parent, /** @type {string} */ name) => {
-    record(missed, parent, name);
-    return lookup(parent, name);
-  };
+  const { readdir } = operations;
   operations.readdir = (/** @type {FileNode} */ directory) => {
-    record(listed, directory, '');
+    verdict.lack('listed', FS.getPath(directory));
     return readdir(directory);
   };
-  return { missed, listed, stop: () => Object.assign(operations, { lookup, readdir }) };
+  return () => void (operations.readdir = readdir);
 }
 
 /** A standard stream's content, as a writer for Pyodide. */

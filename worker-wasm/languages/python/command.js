@@ -17,7 +17,7 @@
  * @property {number} entry the address of the Python object that runs an item
  * @property {InterpreterImage | undefined} image
  * @property {MappedFiles} mapped
- * @property {string[]} missed the paths that preloaded imports have looked for in vain
+ * @property {Miss[]} misses what preloaded imports have lacked
  * @property {number} fileBytes
  */
 
@@ -104,17 +104,19 @@ class Command {
     this.streams.connect(python);
     const mapped = new MappedFiles(python);
     script.begin(this.processHost());
-    const { missed, stop } = watchLookups(python);
+    /** @type {Miss[]} */
+    const misses = [];
     for (const key of this.choice.keys) {
       const isTried = script.can_preload(key);
-      if (isTried && this.preload(key) && mapped.mappings.size === 0) continue;
+      const [isPlain, lacked] = this.interpreter.verdict.watched(() => isTried && this.preload(key));
+      misses.push(...lacked);
+      if (isPlain && mapped.mappings.size === 0) continue;
       this.choice.reject(key);
       if (isTried) return this.prepare();
     }
-    stop();
     const entry = script.seal();
     const image = this.loaded && InterpreterImage.take(python, this.loaded);
-    return { entry, image, mapped, missed: [...missed].filter((path) => isAbsent(python, path)), fileBytes: bytesBelow(python.FS.root) };
+    return { entry, image, mapped, misses, fileBytes: bytesBelow(python.FS.root) };
   }
 
   /**
@@ -131,7 +133,7 @@ class Command {
     try {
       const isPlain = this.script.preload(key, uploaded, () => entropy.drawn, () => clocks.reads);
       const hasOutput = streams.output.some((it) => it.size > 0) || writtenPaths(this.python, journal.changed).length > 0;
-      return verdict.take(null) === undefined && isPlain && !hasOutput;
+      return verdict.take() === undefined && isPlain && !hasOutput;
     } finally {
       entropy.source = seededByte;
       clocks.stop();
@@ -155,9 +157,9 @@ class Command {
       const { imports, hasUsedJavaScript, failure } = this.ending;
       if (hasUsedJavaScript && !this.restoreRealm()) this.isSpent = true;
       // The item's own imports would have found such a file.
-      const hasMissedFile = prepared.missed.some((path) => !isAbsent(this.python, path));
+      const hasMissedFile = prepared.misses.some(([kind, path]) => kind === 'paths' && !isAbsent(this.python, path));
       if (failure === undefined && this.choice.dropUnused(hasMissedFile ? [] : imports)) {
-        this.interpreter.verdict.take(null);
+        this.interpreter.verdict.take();
         this.prepared = undefined;
         continue;
       }
@@ -176,7 +178,7 @@ class Command {
    * @param {Layout & { stdin?: string, files: Record<string, any> }} line
    * @param {number[]} seed
    */
-  runProcess({ entry, image, mapped, missed: missedByImports }, line, seed) {
+  runProcess({ entry, image, mapped, misses: missesOfImports }, line, seed) {
     const { python, host, streams, entropy, interpreter } = this;
     const { FS } = python;
     const own = new Map(Object.entries(line.files).map(([path, content]) => [path, commandFileOf(content, host)]));
@@ -185,22 +187,28 @@ class Command {
     changed.clear();
     this.writtenDictionaries.clear();
     streams.reset(own.get(line.stdin ?? '')?.bytes());
-    const { missed, listed, stop } = watchLookups(python);
+    const { verdict } = interpreter;
+    const stop = watchListings(python, verdict);
     entropy.source = this.itemEntropy = bytesFromSeed(seed);
-    const exit = this.callScript(entry);
+    const [exit, misses] = verdict.watched(() => this.callScript(entry));
     entropy.source = seededByte;
     stop();
     mapped.close();
     interpreter.writtenFiles.clear();
 
     return () => {
-      const answer = interpreter.verdict.judgedCommand(this.ending.failure ?? '=\n');
+      const answer = verdict.judged(this.ending.failure ?? '=\n', verdict.take());
       const { output } = streams;
       streams.reset();
       if (output.some((it) => it.isFull)) {
         return `!${JSON.stringify([`OutputTooLarge: the script printed more than ${MAX_STREAM_BYTES >> 20} MiB; check it for an endless loop`, ''])}`;
       }
       if (answer[0] !== '=') return answer;
+      // The import system lists each directory on `sys.path`.
+      const isNews = (/** @type {Miss} */ [kind, name]) =>
+        (kind === 'directories' ? !this.ending.searched.includes(name) : kind === 'variables' || isAbsent(python, name));
+      verdict.record([...missesOfImports, ...misses].filter(isNews), this.settings.cwd);
+      if (!this.settings.okExit.includes(exit ?? 0)) host.lack('failedCommands');
       const bytesOf = (/** @type {Uint8Array} */ bytes) => JSON.parse(host.bytesJson(bytes));
       const [stdout, stderr] = output.map((it) => bytesOf(it.buffer.subarray(0, it.size)));
       return answer + JSON.stringify({
@@ -209,9 +217,6 @@ class Command {
         stderr,
         written: Object.fromEntries(writtenPaths(python, changed).map((path) => [path, bytesOf(FS.readFile(path))])),
         removed: [...own.keys()].filter((path) => isAbsent(python, path)),
-        missed: [...new Set([...missed, ...missedByImports])].filter((path) => isAbsent(python, path)).slice(0, MAX_LOOKUPS),
-        // The import system lists each directory on `sys.path`.
-        listed: [...listed].filter((path) => !this.ending.searched.includes(path.slice(0, -1))),
       });
     };
   }
@@ -227,7 +232,7 @@ class Command {
       if (module._PyObject_CallNoArgs(entry) === 0) {
         const isFull = module._PyErr_ExceptionMatches(module.HEAPU32[module._PyExc_MemoryError / 4]) !== 0;
         module._PyErr_Clear();
-        const error = isFull ? [`MemoryError: ${OUT_OF_MEMORY}`, ''] : ['RuntimeError: the script has broken what runs it', 'job.py:'];
+        const error = isFull ? [`MemoryError: ${OUT_OF_MEMORY}`, ''] : ['RuntimeError: the script has broken what runs it', '', 'invalid'];
         this.ending.failure = `!${JSON.stringify(error)}`;
       }
       if (this.ending.hasFinalizers) module._Py_FinalizeEx();

@@ -1,4 +1,4 @@
-"""Tells `verdict.js` when a program misses a variable of its caller, lists its directory, or has an unchecked NumPy."""
+"""Tells `verdict.js` when a program lacks a variable, lists a directory, or has an unchecked NumPy."""
 
 import functools
 import os
@@ -11,20 +11,30 @@ from .overflow import is_own_namespace
 
 _Environ: Any = type(os.environ)
 _MAPPING_MODULES = ('os', 'collections.abc', '_collections_abc')
+#: The home directory that stands for the submitter's, and Pyodide's own.
+_HOME, _OWN_HOME = '/~', '/home/pyodide'
 
-_variables: list[str] = []
-_directory: str | None = None
 _report: Callable[[str], object]
+_lack: Callable[[str, str], object]
 
 
-def watch(variables: str, has_directory: bool, report: Callable[[str], object]) -> None:
-    """Begins a job. `variables` are separated by spaces, and one that ends in `*` stands for all that begin so."""
-    global _variables, _directory, _report
-    _variables, _report = variables.split(), report
-    _directory = os.path.abspath(os.curdir) if has_directory else None  # noqa: PTH100
+def watch(
+    is_active: bool, is_function: bool, report: Callable[[str], object], lack: Callable[[str, str], object]
+) -> None:
+    """Begins a job. The Python client's calls are not watched, and `command-io.js` sees the listings of a script."""
+    global _report, _lack
+    _report, _lack = report, lack
     if type(os.environ) in (_Environ, _Watched):
-        os.environ.__class__ = _Watched if _variables else _Environ
-    if has_directory:
+        os.environ.__class__ = _Watched if is_active else _Environ
+    if is_active:
+        os.makedirs(_HOME, exist_ok=True)  # noqa: PTH103
+        os.environ['HOME'] = _HOME
+        # Pyodide's is the root, where a search for a program would pass for one for a file of the user.
+        if os.environ.get('PATH') == '/':
+            os.environ['PATH'] = '/usr/bin'
+    elif os.environ.get('HOME') == _HOME:
+        os.environ['HOME'] = _OWN_HOME
+    if is_active and is_function:
         _watch_listings()
 
 
@@ -39,25 +49,17 @@ class _Watched(_Environ):  # type: ignore[misc]
         try:
             return super().__getitem__(name)
         except KeyError:
-            if name in _variables:
-                _report_variable(name)
+            _lack('variables', name)
             raise
 
     def __iter__(self) -> Any:
-        """A copy that the program makes may stand in for any variable that it names."""
-        names = list(super().__iter__())
+        """A copy that the program makes may stand in for any variable."""
         frame = sys._getframe(1)
         while frame.f_back and frame.f_globals.get('__name__') in _MAPPING_MODULES:
             frame = frame.f_back
         if is_own_namespace(frame.f_globals):
-            for it in _variables:
-                if not any(name.startswith(it[:-1]) if it.endswith('*') else name == it for name in names):
-                    _report_variable(it)
-        return iter(names)
-
-
-def _report_variable(name: str) -> None:
-    _report(f'the program read the environment variable {name}, which devices lack. Pass it with --arg')
+            _lack('variables', '*')
+        return super().__iter__()
 
 
 @functools.cache
@@ -67,8 +69,9 @@ def _watch_listings() -> None:
     def watched(original: Callable[..., Any]) -> Callable[..., Any]:
         @functools.wraps(original)
         def list_directory(path: Any = None) -> Any:
-            if not isinstance(path, int) and os.path.abspath(os.fsdecode(path or os.curdir)) == _directory:  # noqa: PTH100
-                _report('the program listed the working directory, whose files devices lack. Pass them with --input')
+            is_search = sys._getframe(1).f_globals.get('__name__') == 'importlib.metadata'
+            if not isinstance(path, int) and not is_search:
+                _lack('listed', os.path.abspath(os.fsdecode(path or os.curdir)))  # noqa: PTH100
             return original(path)
 
         return list_directory

@@ -106,36 +106,3 @@ function watchMissingEntries(directory, notice) {
   };
   return () => void (directory.node_ops = operations);
 }
-
-/** Temporary files, libraries, and hidden files such as caches are not meant as a program's output. */
-const NOT_OUTPUT = /^\/(tmp|lib)\/|\/(\.|__pycache__\/)/;
-
-/**
- * Keeps a set of the files that were last opened for writing. The caller clears it.
- * @param {Pyodide} python
- * @returns {Set<FileNode>}
- */
-function watchWrittenFiles({ FS }) {
-  const written = new Set();
-  const { open } = FS;
-  FS.open = (/** @type {unknown[]} */ ...parameters) => {
-    const stream = open.apply(FS, parameters);
-    if (stream.isWrite && FS.isFile(stream.node.mode)) written.add(stream.node);
-    else written.delete(stream.node);
-    return stream;
-  };
-  return written;
-}
-
-/**
- * Names the first of some written files that still exists, and that the user may expect to get.
- * @param {Pyodide} python
- * @param {Set<FileNode>} written
- * @returns {string | undefined}
- */
-function firstOutput({ FS }, written) {
-  for (const node of written) {
-    if (node.parent.contents?.[node.name] === node && !NOT_OUTPUT.test(FS.getPath(node))) return node.name;
-  }
-  return undefined;
-}

@@ -105,7 +105,7 @@ const definitions = Object.entries({
   BYTECODE_VERSION: `pyodide ${JSON.parse(read('package.json')).version}, format 1`,
 }).map(([name, value]) => `const ${name} = ${JSON.stringify(value)};`);
 const scripts = [
-  'start.js', 'filesystem.js', 'verdict.js', 'source.js', 'zip.js', 'side-module.js', 'libraries.js', 'blas.js', 'bytecode-cache.js', 'wheels.js',
+  'start.js', 'filesystem.js', 'function-files.js', 'verdict.js', 'source.js', 'zip.js', 'side-module.js', 'libraries.js', 'blas.js', 'bytecode-cache.js', 'wheels.js',
   'stack.js', 'compiler.js', 'time-zone.js', 'early-imports.js', 'uploads.js', 'stubs.js', 'snapshot-file.js', 'snapshot.js', 'launch.js',
   'linker-journal.js', 'file-journal.js', 'image.js', 'mapped-files.js', 'preloads.js', 'command-io.js', 'command.js', 'task-limit.js', 'runtime.js', 'run.js',
 ].map(here);

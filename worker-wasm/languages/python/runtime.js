@@ -8,6 +8,7 @@
  * @property {string} [timeZone]
  * @property {() => JobFiles} itemFiles
  * @property {(bytes: Uint8Array) => string} bytesJson
+ * @property {(kind: string, name?: string) => void} lack
  * @property {boolean} [hidesTime]
  * @property {(fileName: string) => StoredFile | undefined} cached
  * @property {(fraction: number) => void} progress
@@ -28,11 +29,13 @@
 /** @typedef {(item: string | null, index: number, units: number, offset: number) => string} Run */
 /** @typedef {{ key: unknown, parkedAt: string }} FileSet */
 /**
- * `doubt` stays for all later shards, because the program may have kept a default value in a variable.
- * @typedef {{ code: string, hasItems: boolean, fileSet: FileSet, program: any, doubt?: string }} LoadedProgram
+ * `doubt` and the first `misses` stay for all later shards, because the program may have kept a default value in a variable.
+ * `pending` are the other misses of its top level, which the next shard reports.
+ * @typedef {{ code: string, hasItems: boolean, fileSet: FileSet, program: any, doubt?: string, misses: Map<string, Miss>, pending: Miss[] }} LoadedProgram
  */
 
 const KEPT_PROGRAMS = 8;
+const KEPT_MISSES = 128;
 const KEPT_FILE_BYTES = 128 << 20;
 const PARKED = '/.parked';
 /** With scikit-learn, adding up the sizes of all files takes longer than a short call. */
@@ -74,6 +77,8 @@ class Interpreter {
   /** @type {FileSet | undefined} The one at `/data`. */
   mounted;
   fileSetCount = 0;
+  /** @type {string[]} The paths of its files outside `/data`. */
+  placed = [];
   /** @type {Map<string, string>} The hashes of the running item's files, by path. */
   itemPaths = new Map();
   fileBytes = 0;
@@ -94,6 +99,7 @@ class Interpreter {
       bytes_json: (/** @type {any} */ memory) => {
         const buffer = memory.getBuffer('u8');
         try {
+          this.writtenFiles.noteReturned(buffer.data);
           return host.bytesJson(buffer.data);
         } finally {
           buffer.release();
@@ -117,8 +123,8 @@ class Interpreter {
     this.runShard = jobs.run.copy();
     this.forgetData = python.pyimport('_cluster.imports').forget_data.copy();
     python.FS.mkdir(PARKED);
-    this.writtenFiles = watchWrittenFiles(python);
-    this.verdict = new Verdict(python);
+    this.writtenFiles = new WrittenFiles(python);
+    this.verdict = new Verdict(python, host);
   }
 
   /**
@@ -143,10 +149,12 @@ class Interpreter {
     this.verdict.select(job.files);
     let loaded = this.programs.find((it) => it.fileSet === fileSet && it.hasItems === hasItems && it.code === code);
     this.programs = this.programs.filter((it) => it !== loaded);
-    if (loaded === undefined || !this.select(loaded.program, args, seed)) {
+    // A program that has lacked more than it keeps starts afresh, so that this job's record is whole.
+    if (loaded === undefined || loaded.misses.size >= KEPT_MISSES || !this.select(loaded.program, args, seed)) {
       loaded?.program.destroy();
       this.evict();
-      loaded = { code, hasItems, fileSet, program: this.start(code, hasItems, args, seed), doubt: this.verdict.take(null) };
+      const [program, pending] = this.verdict.watched(() => this.start(code, hasItems, args, seed));
+      loaded = { code, hasItems, fileSet, program, doubt: this.verdict.take(), misses: new Map(), pending };
     }
     this.programs.unshift(loaded);
     return loaded.program;
@@ -166,17 +174,19 @@ class Interpreter {
       python.FS.rename('/data', this.mounted.parkedAt);
     }
     this.mounted = undefined;
+    for (const path of this.placed.splice(0)) removeTree(python, path);
     if (fileSet === undefined) {
       fileSet = { key: filesKey, parkedAt: `${PARKED}/${(this.fileSetCount += 1)}` };
       this.wheels.open(files);
       if (this.wheels.mount(python)) python.pyimport('_cluster.imports').refresh();
       const data = directoryAt(python, '/data');
       for (const [name, file] of Object.entries(files)) {
-        if (!name.startsWith(':') && name !== CALLER_FILE) addLazyFile(python, data, name, file.size, () => file.bytes());
+        if (!name.startsWith(':') && (name !== PATHS_FILE || files[COMMAND_FILE])) addLazyFile(python, data, name, file.size, () => file.bytes());
       }
     } else {
       python.FS.rename(fileSet.parkedAt, '/data');
     }
+    if (!files[CLIENT_FILE] && !files[COMMAND_FILE]) this.placed = placeFiles(python, files);
     this.forgetData();
     return (this.mounted = fileSet);
   }
@@ -202,10 +212,14 @@ class Interpreter {
   /** @type {Run} */
   run(item, index, units, offset) {
     this.writtenFiles.clear();
+    const { verdict, programs: [loaded] } = this;
     // Only `undefined` becomes `None`.
-    let answer = this.runShard(item ?? undefined, index, units, offset, Math.floor(Math.random() * 2 ** 53));
-    const [loaded, doubt] = [this.programs[0], this.verdict.take(item)];
-    answer = this.verdict.judged(answer, (loaded.doubt ??= doubt), this.writtenFiles);
+    const [reply, misses] = verdict.watched(() => this.runShard(item ?? undefined, index, units, offset, Math.floor(Math.random() * 2 ** 53)));
+    const all = [...loaded.misses.values(), ...loaded.pending.splice(0), ...misses];
+    verdict.record(all, FUNCTION_DIRECTORY);
+    for (const miss of all.slice(loaded.misses.size)) if (loaded.misses.size < KEPT_MISSES) loaded.misses.set(miss.join(), miss);
+    const [doubt, lost] = [verdict.take(), verdict.isActive && reply[0] === '=' ? this.writtenFiles.lost(reply) : []];
+    const answer = verdict.judged(reply, (loaded.doubt ??= doubt), lost);
     if (this.itemPaths.size > 0) removeTree(this.python, '/items');
     this.itemPaths.clear();
     return answer;

@@ -42,7 +42,6 @@ function failureReply({ name = 'Exception', message = 'the program did not catch
     lines.push(`(command: ${commandLine})`);
   }
   const frames = String(stack).split('\n').filter((line) => line.includes('wasm-function'));
-  // A stack that starts with `job.wasm:` would mean that no device can compile the program.
   const position = panic === null ? frames.join('\n') : `at ${panic[1]}\njob.wasm:${panic[2]}:${panic[3]}`;
-  return `!${JSON.stringify([lines.join('\n'), position])}`;
+  return `!${JSON.stringify([lines.join('\n'), position, ...(name === 'OutputLost' ? ['output-lost'] : [])])}`;
 }

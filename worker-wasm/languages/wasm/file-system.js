@@ -160,7 +160,6 @@ class Symlink extends Inode {
  *
  * @typedef {{ size: number, bytes: () => Uint8Array, modifiedMs?: number }} InputFile
  * @typedef {Map<string, InputFile | InputTree>} InputTree
- * @typedef {{ missed: Map<Directory, Set<string>>, listed: Set<Directory> }} Lookups
  */
 
 class MemoryFileSystem {
@@ -219,6 +218,7 @@ class MemoryFileSystem {
     const pending = componentsOf(path);
     let hasSlash = path.endsWith('/');
     let parent = base;
+    let climbs = 0;
     for (let hops = 0; ; ) {
       const name = pending.pop();
       if (name === undefined) return { parent, name: '.', node: parent, hasSlash };
@@ -226,12 +226,13 @@ class MemoryFileSystem {
       if (name === '..') {
         // WASI confines a path to the directory that it is relative to.
         if (parent === base && base !== this.root) throw Errno.PERM;
+        if (parent === this.root) climbs += 1;
         parent = parent.parent;
         continue;
       }
       if (name.length > MAX_NAME_LENGTH) throw Errno.NAMETOOLONG;
       const node = parent.entries.get(name) ?? this.#unlisted(parent, name);
-      if (node === undefined) this.lookups?.missed.set(parent, (this.lookups.missed.get(parent) ?? new Set()).add(name));
+      if (node === undefined) this.lookups?.miss(parent, [name, ...[...pending].reverse()].join('/'), climbs);
       const isLast = pending.length === 0;
       if (node instanceof Symlink && (follow || !isLast)) {
         if (++hops > MAX_SYMLINK_HOPS) throw Errno.LOOP;
@@ -258,6 +259,7 @@ class MemoryFileSystem {
   link(parent, name, node) {
     if (parent.links === 0) throw Errno.NOENT;
     this.entries.charge(1);
+    this.lookups?.create(parent, name, node);
     if (parent === this.#impliedDev) {
       this.#impliedDev = undefined;
       if (!this.root.entries.has(DEVICE_DIRECTORY)) this.root.entries.set(DEVICE_DIRECTORY, parent);

@@ -64,7 +64,7 @@ function readJob({ code = '', args, seed, isSeededByItem = false, files }, { ite
     args,
     seed,
     isSeededByItem,
-    env: Object.entries({ ...(timeZone !== 'UTC' && { TZ: timeZone }), ...command.env }).map(([name, value]) => `${name}=${value}`),
+    env: Object.entries({ HOME: '/~', ...(timeZone !== 'UTC' && { TZ: timeZone }), ...command.env }).map(([name, value]) => `${name}=${value}`),
     argVariables: Object.entries(fieldsOf(args)).flatMap(([name, json]) => variableOf(name, json)),
     files: treeOf(names.sort(), files),
     paths: treeOf(Object.keys(byPath).sort(), byPath),

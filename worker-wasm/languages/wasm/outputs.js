@@ -7,7 +7,7 @@
 const LATE_STDOUT_LINES = 100;
 // A result's note has 280 characters, and may contain other warnings too.
 const LISTED_NAMES_CHARS = 70;
-const CACHE_PATH = /(?:^|\/)(?:__pycache__|\.cache)\//;
+const CACHE_PATH = /(?:^|\/)(?:__pycache__|\.cache)\/|^~\/\./;
 
 /**
  * Returns the end of a stream, for the log.
@@ -97,18 +97,15 @@ function takeMatching(outputs, globs) {
 }
 
 /**
- * Returns the note on files that are in no result. It leaves out caches, and files in `/tmp` that no argument points
- * to.
+ * Returns those files in no result that the user may expect to get. It leaves out caches, and files in `/tmp` that no
+ * argument points to.
  * @type {(paths: string[], invocation: ShardInvocation) => string[]}
  */
-function uncollectedNote(paths, invocation) {
+function lostFiles(paths, invocation) {
   if (paths.length === 0) return [];
   const named = invocation.args().flatMap((argument) => argument.match(/tmp(?:\/[^\s.,:;%]*|$)/g) ?? []);
   const isScratch = (/** @type {string} */ path) => isWithin(path, 'tmp') && !named.some((it) => path.startsWith(it));
-  const lost = paths.filter((path) => !isScratch(path) && !CACHE_PATH.test(path)).sort();
-  if (lost.length === 0) return [];
-  const advice = invocation.outPaths.length > 0 ? 'for more than {out}, use --collect in its place' : 'use --collect or {out}';
-  return [`nothing collected ${listedNames(lost)}, which the program wrote; ${advice}`];
+  return paths.filter((path) => !isScratch(path) && !CACHE_PATH.test(path)).sort();
 }
 
 /**
@@ -128,10 +125,10 @@ function exactText(stream) {
  * @param {WasiProcess} process
  * @param {WasiJob} job
  * @param {ShardInvocation} invocation
- * @param {BytesJson} bytesJson
+ * @param {ProcessHost & { bytesJson: BytesJson }} host
  * @param {(text: string) => string} textJson For standard output that is the result.
  */
-function successReply(process, job, invocation, bytesJson, textJson) {
+function successReply(process, job, invocation, { bytesJson, lack }, textJson) {
   const { checkpoint, stdout } = process;
   const globs = job.collected;
   // A restored checkpoint can be collected even if the program has not touched the file system.
@@ -141,21 +138,29 @@ function successReply(process, job, invocation, bytesJson, textJson) {
   takeMatching(outputs, job.discarded);
   const notes = [];
   let json;
+  let hasChosen = false;
   if (invocation.outPaths.length > 0) {
     json = outJson(outputs, invocation.outPaths, bytesJson);
   } else if (globs.length > 0) {
     const files = takeMatching(outputs, globs);
     for (const [, file] of files) checkpoint.load(file);
-    if (files.length === 0) notes.push('the program wrote no file that matches --collect');
+    hasChosen = files.length > 0;
+    if (!hasChosen) notes.push('the program wrote no file that matches --collect');
     json = filesJson(files, bytesJson);
   } else {
     const text = exactText(stdout);
     if (text === null && !job.isCommand) notes.push('standard output is not UTF-8, so the result is its bytes');
     json = text === null ? bytesJson(stdout.content().slice()) : textJson(text);
   }
-  const lost = uncollectedNote([...outputs.keys()], invocation);
-  // A user who collects files has chosen the ones that count.
-  if (lost.length > 0 && globs.length === 0) throw new ShardError('OutputLost', `${lost[0]}, or discard such files with --collect '!GLOB'`);
-  notes.push(...lost);
+  const lost = lostFiles([...outputs.keys()], invocation);
+  if (lost.length > 0) {
+    const advice = invocation.outPaths.length > 0 ? 'for more than {out}, use --collect in its place' : 'use --collect or {out}';
+    notes.push(`nothing collected ${listedNames(lost)}, which the program wrote; ${advice}`);
+    // A user who gets some files has chosen the ones that count.
+    if (!hasChosen) {
+      for (const path of lost) lack('lost', path);
+      throw new ShardError('OutputLost', `${notes.join('; ')}, or discard such files with --collect '!GLOB'`);
+    }
+  }
   return `=${notes.join('; ').replaceAll('\n', ' ')}\n${json}`;
 }

@@ -2,13 +2,12 @@
 // A shard whose item is a whole command line with its files (`docs/dev/COMMAND_LINES.md`).
 
 /**
- * @typedef {{ argv0: string, env: Record<string, string>, directories: string[] }} ParallelCommand
+ * @typedef {{ argv0: string, env: Record<string, string>, directories: string[], okExit: number[] }} ParallelCommand
  * @typedef {{ argv: string[], stdin?: string, directories: string[], files: Record<string, unknown>, modified: Record<string, number> }} CommandLine
  */
 
 // What a shell reports for a program that has aborted.
 const ABORT_CODE = 134;
-const MAX_REPORTED_LOOKUPS = 1000;
 
 /** Standard error that is part of the result, and so is kept whole. */
 class KeptLog extends LogFile {
@@ -23,30 +22,6 @@ function fileOfContent(content, job) {
   if (typeof content !== 'string') return /** @type {InputFile} */ (fileInValue(JSON.stringify(content), job.itemFiles()));
   const bytes = utf8Encoder.encode(content);
   return { size: bytes.length, bytes: () => bytes };
-}
-
-/**
- * Returns the absolute path of a directory, with a final slash; `undefined` if it has been removed.
- * @type {(directory: Directory) => string | undefined}
- */
-function directoryPath(directory) {
-  if (directory.parent === directory) return '/';
-  const [above, entry] = [directoryPath(directory.parent), [...directory.parent.entries].find(([, node]) => node === directory)];
-  return above && entry && `${above}${entry[0]}/`;
-}
-
-/**
- * Returns the paths that the program looked for in vain, and the directories that it listed.
- * @param {Lookups} lookups
- */
-function lookupPaths({ missed, listed }) {
-  const missing = [...missed].flatMap(([directory, names]) => {
-    const absent = [...names].filter((name) => !directory.entries.has(name));
-    const path = absent.length > 0 ? directoryPath(directory) : undefined;
-    return path === undefined ? [] : absent.map((name) => path + name);
-  });
-  const directories = [...listed].slice(0, MAX_REPORTED_LOOKUPS).flatMap((directory) => directoryPath(directory) ?? []);
-  return { missed: missing.slice(0, MAX_REPORTED_LOOKUPS), listed: directories };
 }
 
 /** @type {(fileSystem: MemoryFileSystem, path: string) => boolean} */
@@ -72,7 +47,6 @@ function runCommandLine(job, command, line, host, start) {
   for (const [path, file] of inputs) fileSystem.addInput(path.slice(1), modifiedAt(file, line.modified[path]));
   fileSystem.mount(job.paths);
   for (const path of ['/tmp', ...command.directories, ...line.directories]) fileSystem.ensureDirectory(path.split('/').filter(Boolean));
-  const lookups = (fileSystem.lookups = { missed: new Map(), listed: new Set() });
   const process = new WasiProcess({
     resultIsFiles: false,
     args: () => [command.argv0, ...line.argv],
@@ -90,7 +64,8 @@ function runCommandLine(job, command, line, host, start) {
     const words = utf8Encoder.encode(`${command.argv0}: aborted: ${error.message}\n`);
     process.stderr.write(0, words, 0, words.length);
   }
-  fileSystem.lookups = null;
+  process.reportMisses(host.lack);
+  if (!command.okExit.includes(exit)) host.lack('failedCommands');
   const written = [...fileSystem.outputs()].filter(([, file]) => file !== process.checkpoint.file);
   const bytesOf = (/** @type {RegularFile} */ file) => JSON.parse(host.bytesJson(file.content().slice()));
   return `=\n${JSON.stringify({
@@ -99,6 +74,5 @@ function runCommandLine(job, command, line, host, start) {
     stderr: bytesOf(process.stderr),
     written: Object.fromEntries(written.map(([path, file]) => [`/${path}`, bytesOf(file)])),
     removed: [...inputs.keys()].filter((path) => !hasFileAt(fileSystem, path)),
-    ...lookupPaths(lookups),
   })}`;
 }

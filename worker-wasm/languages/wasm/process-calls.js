@@ -45,7 +45,10 @@ function socketCall(process, fd) {
 const PROCESS_CALLS = {
   args_sizes_get: (process, countAt, sizeAt) => putStringSizes(process, process.invocation.args(), countAt, sizeAt),
   args_get: (process, pointers, at) => putStrings(process, process.invocation.args(), pointers, at),
-  environ_sizes_get: (process, countAt, sizeAt) => putStringSizes(process, process.invocation.env(), countAt, sizeAt),
+  environ_sizes_get(process, countAt, sizeAt) {
+    process.hasReadVariables = true;
+    return putStringSizes(process, process.invocation.env(), countAt, sizeAt);
+  },
   environ_get: (process, pointers, at) => putStrings(process, process.invocation.env(), pointers, at),
 
   clock_res_get: (process, _clock, at) => process.put64(at, 1_000_000),

@@ -44,10 +44,11 @@ class Descriptor {
  * @property {() => MemoryFileSystem} fileSystem
  * @property {boolean} resultIsFiles Whether standard output is only a log.
  *
- * @typedef {CheckpointHost & { console: Record<'log' | 'warn', (line: string) => void> }} ProcessHost
+ * @typedef {CheckpointHost & { console: Record<'log' | 'warn', (line: string) => void>, lack: (kind: string, name?: string) => void }} ProcessHost
  */
 
 class WasiProcess {
+  hasReadVariables = false;
   /** @type {WebAssembly.Memory | null} */
   memory = null;
   /** @type {unknown} The exit or error that ended the program, which may catch it as a foreign exception. */
@@ -78,7 +79,17 @@ class WasiProcess {
   }
 
   get fileSystem() {
-    return (this.#fileSystem ??= this.checkpoint.mount(this.invocation.fileSystem()));
+    if (this.#fileSystem) return this.#fileSystem;
+    const fileSystem = this.checkpoint.mount(this.invocation.fileSystem());
+    fileSystem.lookups = new Lookups(fileSystem.root);
+    return (this.#fileSystem = fileSystem);
+  }
+
+  /** Adds what the program has lacked to the shard's record. @param {ProcessHost['lack']} lack */
+  reportMisses(lack) {
+    // A program gets all variables at once, and looks through them itself.
+    if (this.hasReadVariables) lack('variables', '*');
+    this.#fileSystem?.lookups?.report(lack);
   }
 
   /**

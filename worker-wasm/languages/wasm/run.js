@@ -88,13 +88,14 @@ function runShard(job, program, freshMemory, shard) {
     const invocation = job.isCommand ? (command = commandInvocation(job, shard)) : jsonInvocation(job, shard);
     process = new WasiProcess(invocation, host);
     const code = runProcess(process, () => start(program, freshMemory(), process));
+    process.reportMisses(host.lack);
     if (!okExit.includes(code)) {
       // Many commands report errors on standard output.
       const words = streamTail(process.stderr) || (job.isCommand ? streamTail(process.stdout) : '');
       return failureReply({ name: 'ExitCode', message: String(code) }, words, command);
     }
     const textJson = job.isCommand ? JSON.stringify : (text) => resultOf(text.replace(/^\ufeff/, ''));
-    const reply = successReply(process, job, invocation, host.bytesJson, textJson);
+    const reply = successReply(process, job, invocation, host, textJson);
     logsStdout = false;
     return reply;
   } catch (error) {
@@ -122,7 +123,7 @@ return {
       }
       return (item, index, units, offset) => runShard(job, program, freshMemory, { item, index, units, offset });
     } catch (error) {
-      return () => `!${JSON.stringify([`${error.name}: ${error.message}`, 'job.wasm:'])}`;
+      return () => `!${JSON.stringify([`${error.name}: ${error.message}`, 'job.wasm:', 'invalid'])}`;
     }
   },
 };

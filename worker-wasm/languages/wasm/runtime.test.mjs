@@ -29,6 +29,8 @@ function hostOf(checkpoint) {
   const host = {
     lines: [], saved: [], reads: 0,
     console: { log: (line) => host.lines.push(`log ${line}`), warn: (line) => host.lines.push(`warn ${line}`) },
+    bytesJson: asText,
+    lack() {},
     checkpoint: (encode) => host.saved.push(encode()),
     hasCheckpoint: () => checkpoint !== undefined,
     restored: () => ((host.reads += 1), new TextEncoder().encode(checkpoint)),
@@ -72,7 +74,7 @@ function run(job, item, program, host = hostOf()) {
   };
   const code = wasi.runProcess(process, () => program(system));
   wasi.finishLogs(process, code === 0 ? null : host.console.log);
-  const [note, json] = wasi.successReply(process, job, invocation, asText, JSON.stringify).slice(1).split('\n');
+  const [note, json] = wasi.successReply(process, job, invocation, host, JSON.stringify).slice(1).split('\n');
   host.note = note;
   return JSON.parse(json);
 }
@@ -115,12 +117,12 @@ test('files written by one shard are invisible to the next', () => {
 test('long integers keep their digits, and other values their released form', () => {
   const args = '{"id":12345678901234567891,"x":1.0,"s":"a,\\"}","no":null,"list":[1],"yes":true}';
   assert.deepEqual(invocationOf(jobOf({ env: { A: 'b' } }, { args }), '9007199254740993').env(), [
-    'A=b', 'id=12345678901234567891', 'x=1', 's=a,"}', 'yes=true',
+    'HOME=/~', 'A=b', 'id=12345678901234567891', 'x=1', 's=a,"}', 'yes=true',
     'index=5', 'units=1', 'offset=0', 'shard=5', 'seed=7', 'item=9007199254740993',
   ]);
   assert.deepEqual(argsOf(['{}'], '9007199254740993'), ['9007199254740993']);
   assert.deepEqual(argsOf(['{id}'], '{"id":-9007199254740993}'), ['-9007199254740993']);
-  assert.deepEqual(invocationOf(jobOf({ argv: [], env: { A: 'b' } }, { args }), '1').env(), ['A=b']);
+  assert.deepEqual(invocationOf(jobOf({ argv: [], env: { A: 'b' } }, { args }), '1').env(), ['HOME=/~', 'A=b']);
 });
 
 test('placeholders are filled in once, and other braces stay', () => {
@@ -171,7 +173,8 @@ test('the result is {out}, else the collected files, else standard output', () =
   assert.deepEqual(collected('**/*.png'), ['a+.png', 'b.png', 'd/c.png']);
   assert.deepEqual(collected('./d'), ['d/c.png', 'd/c.txt']);
   assert.deepEqual(collected('[!b]+.pn?'), ['a+.png']);
-  assert.deepEqual(collected('*.gif'), []);
+  assert.throws(() => collected('*.gif'), /wrote no file that matches --collect/);
+  assert.deepEqual(resultOf({ argv: [], collect: ['*.gif'] }, []), { $files: {} });
   assert.equal(resultOf({ argv: [] }, [], '\xef\xbb\xbf{"a": 1}\n'), '\ufeff{"a": 1}\n');
   assert.equal(resultOf({ argv: [] }, [], '\x89PNG'), '<\x89PNG>');
 });
@@ -393,7 +396,7 @@ test('a lost file is an error, or with --collect a note; scratch files, caches a
   assert.throws(() => noteOf({ argv: ['{out}.bam'] }, ['tmp/out.bam', 'tmp/out.bam.bai']), /nothing collected tmp\/out\.bam\.bai,.*in its place/);
   assert.throws(() => noteOf({ argv: [], collect: ['!*.log'] }, ['a.png', 'a.log']), /nothing collected a\.png, which/);
   assert.match(noteOf({ argv: [], collect: ['*.png'] }, ['a.png', 'a.log']), /^nothing collected a\.log,/);
-  assert.match(noteOf({ argv: [], collect: ['*.gif'] }, ['a.png']), /no file that matches --collect; nothing collected a\.png,/);
+  assert.throws(() => noteOf({ argv: [], collect: ['*.gif'] }, ['a.png']), /no file that matches --collect; nothing collected a\.png,/);
   assert.throws(() => noteOf({ argv: [] }, Array.from({ length: 500 }, (_, i) => `${i}.png`)), /: .{80,90} and 49\d more,/);
 });
 

@@ -4,7 +4,7 @@
 
 use shared::limits::{MAX_ERROR_CHARS, MAX_LOG_LINE_CHARS, MAX_LOG_LINES, MAX_RESULT_DEPTH};
 use shared::stack_trace::without_sandbox_frames;
-use shared::wire::{ErrorText, FULL_PROGRESS, ResultDetails, ResultStatus, ShardResult};
+use shared::wire::{ErrorText, FULL_PROGRESS, Misses, ResultDetails, ResultStatus, ShardResult};
 
 const READY: &str = "ready";
 /// Maximum number of truncation notes per result.
@@ -254,11 +254,21 @@ fn depth_of(json: &str) -> usize {
     deepest
 }
 
-/// Parses a detail field: a type letter followed by a JSON string or a number. Returns `None` if it is malformed.
+/// Parses a detail field: a type letter followed by a JSON value. Returns `None` if it is malformed.
 fn add_detail(details: &mut ResultDetails, field: &str) -> Option<()> {
     let (letter, json) = field.split_at_checked(1)?;
     if letter == "d" {
         details.dropped_logs = json.parse().ok()?;
+        return Some(());
+    }
+    if letter == "k" {
+        details.kind = serde_json::from_str(json).ok()?;
+        return Some(());
+    }
+    if letter == "x" {
+        let mut misses: Misses = serde_json::from_str(json).ok()?;
+        misses.fit_shard();
+        details.misses = Some(Box::new(misses));
         return Some(());
     }
     let text: String = serde_json::from_str(json).ok()?;

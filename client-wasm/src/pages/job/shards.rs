@@ -10,11 +10,11 @@ use crate::browser;
 use crate::chart::{self, Scale};
 use crate::components::charts::{axis, cursor, drawing, explorable, line_plot};
 use crate::components::elements::{Element, alert, block, button, card, el, keyed, option, when};
-use crate::components::field::{FormErrors, Text, dynamic, text, truth};
+use crate::components::field::{FormErrors, dynamic, text, truth};
 use crate::components::polled::Polled;
 use crate::format::{brief, capitalized, counted, duration, grouped, undirected};
 use crate::local_run;
-use crate::shard_map::{self, LAYERS, ShardGrid, fatal_error};
+use crate::shard_map::{self, LAYERS, ShardGrid};
 use crate::store::Store;
 
 const PI_ESTIMATE: &str = "piEstimate";
@@ -27,7 +27,7 @@ pub(super) struct Shards {
     pub(super) polled: Polled<JobShards>,
     /// The source of the devices' names.
     pub(super) timeline: Polled<Timeline>,
-    pub(super) job_error: Text,
+    pub(super) fatal: Memo<Option<ShardError>>,
 }
 
 impl Shards {
@@ -96,7 +96,7 @@ impl Shards {
     }
 
     fn fatal(self) -> Option<ShardError> {
-        fatal_error(&self.job_error.get()?)
+        self.fatal.get()
     }
 
     fn shard_errors(self) -> Vec<ShardError> {

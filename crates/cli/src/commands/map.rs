@@ -10,11 +10,12 @@ use crate::job::delivery::{self, Destination, OutputArgs, Screening};
 use crate::job::discovery::{self, Library};
 use crate::job::incremental::Incremental;
 use crate::job::input::{self, Input, InputArgs};
+use crate::job::origin::Origin;
 use crate::job::outcome::{self, OutputOptions};
 use crate::job::parallel::{self, ParallelArgs};
 use crate::job::program::{Program, ProgramArgs};
 use crate::job::resume::Bookmark;
-use crate::job::{late_files, trial, unsent_files};
+use crate::job::{late_files, trial};
 use crate::terminal::failure::{Failure, Reason};
 use crate::terminal::{interrupt, output};
 
@@ -66,6 +67,7 @@ pub(super) fn run(mut args: MapArgs) -> Result<(), Failure> {
     let command = &args.program.command;
     let templates = [command.arguments(), args.output.output_name.as_slice()].concat();
     let mut input = Input::read(&args.input, command.needs_file(), templates)?;
+    program.origin.inputs = input.directories();
     let destination = Destination::read(&args.output, None, input.has_files())?;
     destination.check_joined(&program.request.command)?;
     if program.selects() {
@@ -139,6 +141,7 @@ pub(super) fn run(mut args: MapArgs) -> Result<(), Failure> {
         renames,
         with_state: args.program.json,
         shows_provisional: false,
+        origin: Some(program.origin.clone()),
     };
     let fetched = match &mut library {
         Some(library) => {
@@ -169,7 +172,7 @@ pub(super) fn run(mut args: MapArgs) -> Result<(), Failure> {
         input.note_unsent_files(&item);
     }
     fetched?;
-    unsent_files::check(&client, &job, &program)?;
+    Origin::forget(&job);
     check_inputs(uploaded.failed_files)
 }
 

@@ -4,6 +4,7 @@ use http_api::RESULT_FORMATS;
 
 use crate::connection::job_names::{JobArgs, Namesakes};
 use crate::job::delivery::{Destination, Items, OutputArgs, Screening};
+use crate::job::origin::Origin;
 use crate::job::outcome::{self, OutputOptions};
 use crate::job::resume::Bookmark;
 use crate::job::selection;
@@ -61,6 +62,7 @@ pub(super) fn run(args: &ResultsArgs) -> Result<(), Failure> {
         csv: args.output.csv,
         with_state: args.json,
         shows_provisional: true,
+        origin: Origin::load(job),
     };
     if args.now {
         return outcome::fetch_provisional(&client, job, &options);

@@ -6,10 +6,11 @@ use crate::connection::groups;
 use crate::connection::settings::ServerArgs;
 use crate::flags;
 use crate::job::delivery::{Destination, OutputArgs, Screening};
+use crate::job::origin::Origin;
 use crate::job::outcome::{self, OutputOptions};
 use crate::job::program::{Program, ProgramArgs};
 use crate::job::resume::Bookmark;
-use crate::job::{discovery, parallel, trial, unsent_files};
+use crate::job::{discovery, parallel, trial};
 use crate::terminal::failure::Failure;
 use crate::terminal::output;
 
@@ -103,7 +104,9 @@ pub(super) fn run(mut args: RunArgs) -> Result<(), Failure> {
         csv: args.output.csv,
         with_state: args.program.json,
         shows_provisional: false,
+        origin: Some(program.origin.clone()),
     };
     outcome::fetch(&client, &job, &options, &bookmark, Screening::default())?;
-    unsent_files::check(&client, &job, &program)
+    Origin::forget(&job);
+    Ok(())
 }

@@ -2,40 +2,39 @@
 //!
 //! Workers and the server know neither. To them every program is `job.py` or similar, and options are query parameters.
 
+use shared::wire::FailureKind;
+
 use crate::terminal::failure::Failure;
 use crate::terminal::output;
 
 /// The file names that workers give to programs, one per language.
 const FILES: [&str; 3] = ["job.js", "job.py", "job.wasm"];
 
-/// Pairs of an error message fragment and the advice to append.
-const ADVICE: [(&str, &str); 7] = [
-    (
-        "Execution timeout exceeded",
-        "it ran longer than --timeout-ms allows: raise that, or look for an infinite loop",
-    ),
-    (
-        "Loading the program and its packages took more than",
-        "a --timeout-ms above that also allows more time for loading",
-    ),
-    (
-        "in the job's `packages`",
-        "name it with --package NAME, list it as a dependency in a `# /// script` block (PEP 723), or send a wheel with --package FILE.whl",
-    ),
-    (
-        "index-sized integer",
-        "Python on devices is 32-bit: keep each object below 2 GB",
-    ),
-    (
-        "MemoryError",
-        "a device has less than 2 GB for a program: work on smaller parts",
-    ),
-    ("maximum recursion depth", RECURSION),
-    ("Maximum call stack size", RECURSION),
-];
-const RECURSION: &str = "the recursion is too deep: check its base case, or use a loop";
+/// Returns the advice for a kind of failure, as a line to append to its message.
+pub(crate) fn note(kind: FailureKind) -> String {
+    let advice = match kind {
+        FailureKind::Timeout => {
+            "it ran longer than --timeout-ms allows: raise that, or look for an infinite loop"
+        }
+        FailureKind::LoadTimeout => "a --timeout-ms above that also allows more time for loading",
+        FailureKind::MissingPackage | FailureKind::MissingModule => {
+            "name it with --package NAME, list it as a dependency in a `# /// script` block (PEP 723), or send a wheel with --package FILE.whl"
+        }
+        FailureKind::IndexOverflow => "Python on devices is 32-bit: keep each object below 2 GB",
+        FailureKind::OutOfMemory => {
+            "a device has less than 2 GB for a program: work on smaller parts"
+        }
+        FailureKind::Recursion => "the recursion is too deep: check its base case, or use a loop",
+        FailureKind::Invalid
+        | FailureKind::Differs
+        | FailureKind::OutputLost
+        | FailureKind::NotNumeric
+        | FailureKind::Other => return String::new(),
+    };
+    format!("\nNote: {advice}")
+}
 
-/// Puts the job's `name` in place of the generic file name in its failure, and appends advice.
+/// Puts the job's `name` in place of the generic file name in its failure.
 pub(crate) fn with(failure: Failure, name: Option<&str>) -> Failure {
     let Failure::WithReason(reason, mut text) = failure else {
         return failure;
@@ -45,9 +44,6 @@ pub(crate) fn with(failure: Failure, name: Option<&str>) -> Failure {
         if let Some(name) = name.filter(|name| name.ends_with(ending)) {
             text = named(&text, file, &output::one_line(name));
         }
-    }
-    if let Some((_, advice)) = ADVICE.iter().find(|(words, _)| text.contains(words)) {
-        text = format!("{text}\nNote: {advice}");
     }
     Failure::WithReason(reason, text)
 }
@@ -164,7 +160,7 @@ mod tests {
     }
 
     #[test]
-    fn error_names_the_users_file_and_adds_advice() {
+    fn error_names_the_users_file() {
         assert_eq!(
             adapted("File \"job.py\", line 3", "score.py"),
             "File \"score.py\", line 3"
@@ -178,6 +174,5 @@ mod tests {
             adapted("boom\nat b.rs\njob.wasm:2:9", "b.wasm"),
             "boom\nat b.rs:2:9"
         );
-        assert!(adapted("Execution timeout exceeded", "a.js").contains("\nNote: it ran longer"));
     }
 }

@@ -1,5 +1,21 @@
 //! Paths in a device's file system, which are absolute and have `/` as their separator.
 
+use std::path::{Path, PathBuf};
+
+/// The home directory on a device, which does not give the user's name away.
+pub(crate) const HOME: &str = "/~";
+
+/// Returns the path that an absolute local one has on a device, if it lies in the home directory.
+pub(crate) fn in_home(local: &Path) -> Option<String> {
+    let rest = local.strip_prefix(std::env::home_dir()?).ok()?;
+    Some(resolve(HOME, &with_slashes(&rest.to_string_lossy())))
+}
+
+/// Returns the local path of one in the home directory of a device.
+pub(crate) fn from_home(path: &str) -> Option<PathBuf> {
+    Some(std::env::home_dir()?.join(below(path, HOME)?))
+}
+
 /// Returns the path that `typed` has from `directory`. The root is its own parent.
 pub(crate) fn resolve(directory: &str, typed: &str) -> String {
     let start = if typed.starts_with('/') {

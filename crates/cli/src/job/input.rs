@@ -96,6 +96,19 @@ impl Input {
         }
     }
 
+    /// Returns the directories from which the names of the items' files may start.
+    pub(crate) fn directories(&self) -> Vec<PathBuf> {
+        if !self.has_files() {
+            return Vec::new();
+        }
+        let parent = files::common_parent(&self.paths);
+        let directories = self.paths.iter().filter(|it| it.is_dir());
+        let all = directories
+            .map(PathBuf::as_path)
+            .chain([&parent, Path::new(".")]);
+        all.map(normalised).collect()
+    }
+
     /// Returns whether the items have files, so that results are likely to be files too.
     pub(crate) fn has_files(&self) -> bool {
         !matches!(self.kind, Kind::Rows | Kind::ParquetParts | Kind::Grid(_))

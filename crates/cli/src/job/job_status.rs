@@ -5,13 +5,14 @@ use std::thread;
 
 use http_api::{ControlState, ItemError, JobShards, JobState, JobStatus, ShardFailure, TaskView};
 use sdk::Client;
+use shared::wire::FailureKind;
 
 use crate::connection::outage::POLL_FOREVER;
 use crate::connection::settings;
 use crate::job::blocked::BlockedNotice;
 use crate::job::live_output::LiveOutput;
-use crate::job::node_only;
 use crate::job::polling::{self, OnOutage};
+use crate::job::{advice, node_only, selection};
 use crate::terminal::failure::{Failure, Reason};
 use crate::terminal::output;
 use crate::terminal::progress::Progress;
@@ -44,28 +45,31 @@ pub(crate) fn check_status(state: &JobState) -> Result<(), Failure> {
         return Err(Failure::WithReason(Reason::Cancelled, text));
     }
     let why = state.error.as_deref().unwrap_or("unknown");
-    let hint = match why.contains(" reducer field '") && ShardFailure::in_job_error(why).is_none() {
-        true if why.contains(":top ") || why.contains(":bottom ") => {
-            "\nNote: name a number that the program returns, like `--reducer top:FIELD`"
+    let failure = state.failure.as_deref();
+    let kind = failure.map_or_default(|it| it.kind);
+    let hint = match kind == FailureKind::NotNumeric {
+        true if selection::selects(state) => {
+            "\nNote: name a number that the program returns, like `--reducer top:FIELD`".to_owned()
         }
         true => {
             "\nNote: name what the program returns, like `--reducer sum:FIELD`, or keep the result of each shard with \
              `--reducer collect`; without the option `hits` and `samples` are added up"
+                .to_owned()
         }
-        false => "",
+        false => advice::note(kind),
     };
     Err(Failure::WithReason(
         Reason::JobFailed,
-        failed(why, state.unit()) + hint,
+        failed(why, failure, state.unit()) + &hint,
     ))
 }
 
 /// Words a job's `error`, beginning with the program's own if that ended the job.
-pub(super) fn failed(error: &str, unit: &str) -> String {
-    match ShardFailure::in_job_error(error) {
-        Some(failure) => format!(
+pub(super) fn failed(error: &str, failure: Option<&ShardFailure>, unit: &str) -> String {
+    match failure.and_then(|it| Some((it.message.as_ref()?, it))) {
+        Some((message, failure)) => format!(
             "Job failed: {}\nNote: {}",
-            output::one_line(failure.message),
+            output::one_line(message),
             failure.consequence(unit)
         ),
         None => format!("Job failed: {}", output::one_line(error)),

@@ -13,7 +13,6 @@ use crate::connection::outage::POLL_FOREVER;
 use crate::connection::settings::ServerArgs;
 use crate::job::delivery::Screening;
 use crate::job::discovery::Library;
-use crate::job::logged_notes::{LoggedNotes, MISSING_NOTE};
 use crate::job::outcome::{self, OutputOptions};
 use crate::job::program::{Program, Ranges};
 use crate::job::resume::Bookmark;
@@ -21,22 +20,15 @@ use crate::job::{job_status, trial};
 use crate::terminal::failure::{Failure, Reason};
 use crate::terminal::{interrupt, output};
 
-/// How the sandbox reports a missing file in an error's message.
-const ERROR_PART: &str = " (404, not among the job's files: ";
 /// Each item may lack another of the user's own files, which no local run can find.
 const MAX_FRUITLESS_RUNS: usize = 10;
 /// Local runs that look for further files before the second job.
 const MAX_RUNS_AHEAD: usize = 100;
 
-/// Returns the text with which a result reports missing files. Items that lack the same have the same.
-fn missing_in(result: &ResultLine) -> Option<&str> {
-    match &result.error {
-        Some(error) => Some(error.message.split_once(ERROR_PART)?.1),
-        None => result
-            .notes
-            .iter()
-            .find_map(|it| it.strip_prefix(MISSING_NOTE)),
-    }
+type Paths = BTreeSet<String>;
+
+fn missing_in(result: &ResultLine) -> Option<&Paths> {
+    Some(&result.misses.as_ref()?.paths).filter(|it| !it.is_empty())
 }
 
 struct LateFiles<'a> {
@@ -45,7 +37,7 @@ struct LateFiles<'a> {
     program: &'a mut Program,
     library: &'a mut Library,
     /// Reports of missing files for which a local run has found nothing.
-    fruitless: BTreeSet<String>,
+    fruitless: BTreeSet<Paths>,
 }
 
 /// Writes the results of `job` like [`outcome::fetch`]. Updates `job` to the last one that was submitted. `program` must
@@ -117,7 +109,7 @@ impl LateFiles<'_> {
     fn unaffected(&mut self, state: &JobState, first: u64) -> Result<Ranges, Failure> {
         let (mut ranges, mut reports, mut examples) =
             (Ranges::default(), BTreeSet::new(), Vec::new());
-        let mut add_example = |missing: &str, index| {
+        let mut add_example = |missing: &Paths, index| {
             let is_new = !self.fruitless.contains(missing) && reports.insert(missing.to_owned());
             if is_new && examples.len() < MAX_RUNS_AHEAD {
                 examples.push(index);
@@ -137,7 +129,7 @@ impl LateFiles<'_> {
                 Ok(())
             })?;
         } else {
-            for result in LoggedNotes::read(self.client, state).all() {
+            for result in &outcome::examples_of_misses(self.client, &state.job_id.to_string())? {
                 if let Some((missing, index)) = missing_in(result).zip(result.index) {
                     add_example(missing, index);
                 }

@@ -1,22 +1,26 @@
 //! The outcome of `run`, `map` and `results`: waits for the job, and prints or writes its results.
 
 use http_api::{
-    AggregateView, ControlState, JobState, JobStatus, ReducedResult, RunEnvelope, TaskView,
-    is_preview, long_integer,
+    AggregateView, ControlState, JobState, JobStatus, ReducedResult, ResultLine, RunEnvelope,
+    TaskView, is_preview, long_integer,
 };
 use sdk::Client;
 use serde_json::Value;
 use serde_json::value::{RawValue, to_raw_value};
 use shared::language::Language;
 use shared::stack_trace::without_sandbox_frames;
+use shared::wire::{FailureKind, Misses};
 
+use crate::connection::outage::Outage;
 use crate::connection::settings;
 use crate::job::completeness::Reduction;
 use crate::job::delivery::{self, CsvOptions, Destination, Screening};
-use crate::job::logged_notes::LoggedNotes;
+use crate::job::logged_notes;
+use crate::job::origin::Origin;
 use crate::job::resume::Bookmark;
-use crate::job::{advice, job_status, node_only, run_notes, selection, verification};
+use crate::job::{advice, job_status, node_only, run_notes, selection, verdict, verification};
 use crate::terminal::failure::{Failure, Reason};
+use crate::terminal::progress::Progress;
 use crate::terminal::{interrupt, output};
 
 #[derive(Debug)]
@@ -29,6 +33,8 @@ pub(crate) struct OutputOptions {
     pub(crate) with_state: bool,
     /// Whether to show the best rows so far of a sweep that is running, or has ended early.
     pub(crate) shows_provisional: bool,
+    /// The place from which the job was submitted, if that was on this machine.
+    pub(crate) origin: Option<Origin>,
 }
 
 /// Waits for a job and writes its results: one per item, or a single value.
@@ -57,7 +63,11 @@ pub(crate) fn fetch(
         TaskView::RunJs(task) => task.name.as_deref(),
         TaskView::Add { .. } => None,
     };
+    let origin = options.origin.as_ref();
+    let preview = origin.map(|it| verdict::preview(client, job, it));
     let fetched = fetch_results(client, job, &state, options, screening);
+    drop(preview);
+    let fetched = verdict::obey(client, job, origin, fetched);
     if let Err(Failure::WithReason(Reason::JobFailed | Reason::TimedOut | Reason::Cancelled, _)) =
         fetched
     {
@@ -119,9 +129,11 @@ fn fetch_results(
     }
     let (state, live) = job_status::until_ended(client, job, "shards")?;
     if state.control_state != ControlState::Cancelled {
-        let logged = LoggedNotes::read(client, &state);
-        logged.all().try_for_each(|it| screening.check(it))?;
-        delivery::print_notes(&logged.notes, state.unit());
+        if screening.is_superseded.is_some() && state.is_sharded() {
+            let examples = examples_of_misses(client, job)?;
+            examples.iter().try_for_each(|it| screening.check(it))?;
+        }
+        delivery::print_notes(&logged_notes::read(client, &state), state.unit());
     }
     verification::report(&state);
     run_notes::print(&state.notes);
@@ -168,6 +180,20 @@ fn fetch_results(
             deliver_aggregate(client, job, &aggregate, destination, options.csv).and(is_complete)
         }
     }
+}
+
+/// Returns a result without a value for each of the first shards that lacked a new path.
+pub(super) fn examples_of_misses(client: &Client, job: &str) -> Result<Vec<ResultLine>, Failure> {
+    let result = |(shard, path)| ResultLine {
+        index: Some(shard),
+        misses: Some(Box::new(Misses {
+            paths: [path].into(),
+            ..Misses::default()
+        })),
+        ..ResultLine::default()
+    };
+    let record = Outage::default().retry(client, &Progress::new(), || client.job_misses(job))?;
+    Ok(record.examples.into_iter().map(result).collect())
 }
 
 /// Returns whether a job's result is what a WASI command wrote to standard output.
@@ -339,9 +365,10 @@ pub(crate) fn returned<'r>(run: &'r RunEnvelope, console: &str) -> Result<&'r Ra
         }
         return Ok(value.map_or(RawValue::NULL, |value| value));
     };
-    let reason = match run.exit_code {
-        124 => Reason::TimedOut,
-        _ => Reason::JobFailed,
+    let (reason, kind) = match (run.exit_code, error.failure_kind) {
+        (124, FailureKind::Other) => (Reason::TimedOut, FailureKind::Timeout),
+        (124, kind) => (Reason::TimedOut, kind),
+        (_, kind) => (Reason::JobFailed, kind),
     };
     if let Some(text) = node_only::explained(&error.message, error.stack.as_deref()) {
         return Err(Failure::WithReason(reason, output::one_line(&text)));
@@ -357,7 +384,7 @@ pub(crate) fn returned<'r>(run: &'r RunEnvelope, console: &str) -> Result<&'r Ra
         Some(stack) => format!("{line}\n{stack}"),
         None => line,
     };
-    Err(Failure::WithReason(reason, text))
+    Err(Failure::WithReason(reason, text + &advice::note(kind)))
 }
 
 /// Formats JSON for printing: indented, unless parsing would round a number or the value is large.

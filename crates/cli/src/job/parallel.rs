@@ -105,6 +105,7 @@ fn run(
         "argv0": argv0,
         "cwd": directory,
         "env": flags.env,
+        "okExit": if flags.ok_exit.is_empty() { &[0][..] } else { &flags.ok_exit[..] },
         "directories": shared.directories(),
         "modified": shared.modification_times(),
     });
@@ -130,7 +131,11 @@ fn run(
     let place = std::env::current_dir()
         .map(|it| it.display().to_string())
         .ok();
+    let mut origin = program.origin.clone();
+    origin.takes_env = true;
+    origin.pass_variables(flags.env.keys());
     let map = Map {
+        submitter: (&origin, program.request.language.unwrap_or_default()),
         client: &client,
         key: fingerprint(&(client.host().as_str(), place, &args.program, argv0)),
         program: fingerprint(&(

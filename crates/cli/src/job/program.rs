@@ -17,7 +17,7 @@ mod unread_args;
 
 use std::collections::BTreeMap;
 use std::fmt::Display;
-use std::fs::File;
+use std::fs::{self, File};
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
@@ -33,6 +33,7 @@ use crate::connection::settings::ServerArgs;
 use crate::connection::upload::{Uploader, unreadable};
 use crate::flags;
 use crate::job::job_options::JobOptions;
+use crate::job::origin::Origin;
 use crate::job::project::Project;
 use crate::job::{limits, text_file};
 use crate::terminal::failure::Failure;
@@ -124,8 +125,9 @@ pub(crate) struct Program {
     script_directory: Option<String>,
     /// The variable of a seeded generator that a JavaScript module keeps between shards.
     shared_generator: Option<String>,
-    /// The directory of a JavaScript program that may look for files.
-    pub(crate) lookup_directory: Option<PathBuf>,
+    /// Whether it is a JavaScript program that may look for files.
+    loads_files: bool,
+    pub(crate) origin: Origin,
     pub(crate) project: Option<Project>,
 }
 
@@ -167,7 +169,8 @@ impl Program {
             secrets: SecretSearch::new(server.client_token.as_deref()),
             script_directory: args.script_directory.clone(),
             shared_generator: None,
-            lookup_directory: None,
+            loads_files: false,
+            origin: Origin::here(),
             project: None,
         };
         redundancy::read(
@@ -189,7 +192,10 @@ impl Program {
         args.command.apply(&mut program.request)?;
         for (name, path) in &files {
             program.add_file(name.clone(), path)?;
+            program.origin.add_sent(path);
         }
+        program.origin.add_sent(Path::new(path));
+        (program.origin).pass_variables(program.request.command.env.keys());
         program.add_typed_paths(&files)?;
         for package in &args.package {
             let package = if is_wheel(package) {
@@ -223,6 +229,14 @@ impl Program {
         }
         if self.request.language == Some(Language::Wasm) {
             self.request.program = Some(self.named_file(Path::new(path))?);
+            let module = self
+                .request
+                .program
+                .as_ref()
+                .map(|hash| &self.files[hash].0);
+            let module = module.and_then(|it| fs::read(it).ok()).unwrap_or_default();
+            self.origin.add_code(&String::from_utf8_lossy(&module));
+            self.origin.takes_env = true;
             return Ok(());
         }
         let is_python = self.request.language == Some(Language::Python);
@@ -237,12 +251,19 @@ impl Program {
             self.shared_generator = shared_generator::in_module(&code);
         }
         self.secrets.check_bytes(code.as_bytes(), path)?;
+        self.origin.add_code(&code);
+        if args.script_directory.is_none() {
+            self.origin.add_program_directory(Path::new(path));
+        }
         let code = self.bundled(path, code)?;
-        if !is_python && (self.project.is_some() || super::project::loads_files(&code)) {
-            self.lookup_directory = Path::new(path).parent().map(Path::to_owned);
+        self.loads_files =
+            !is_python && (self.project.is_some() || super::project::loads_files(&code));
+        for source in self.project.iter().flat_map(|it| &it.own_sources) {
+            self.origin.add_sent(source);
+            (self.origin).add_code(&fs::read_to_string(source).unwrap_or_default());
         }
         // Python's runtime checks its own arguments. Code that a program loads on the device may read any.
-        let may_load_code = self.lookup_directory.is_some() && !args.file.is_empty();
+        let may_load_code = self.loads_files && !args.file.is_empty();
         if !is_python && !may_load_code {
             unread_args::check(&code, &args.arg)?;
         }
@@ -303,7 +324,9 @@ impl Program {
 
     /// Submits the job, uploading the files that the server reports missing. Returns the job id.
     pub(crate) fn submit(&self, client: &Client) -> Result<String, Failure> {
-        self.submit_with(client, Client::run, |_| Ok(()))
+        let job = self.submit_with(client, Client::run, |_| Ok(()))?;
+        self.origin.save(&job);
+        Ok(job)
     }
 
     /// As [`Self::submit`], for a job whose results the server deletes once they are acknowledged.

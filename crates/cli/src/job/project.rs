@@ -61,8 +61,6 @@ pub(crate) struct Project {
     pub(crate) lock_path: Option<PathBuf>,
     /// `None` if the bundle cannot load files.
     pub(crate) library_files: Option<LibraryFiles>,
-    /// Whether the bundle has Node's `fs`.
-    pub(crate) uses_fs: bool,
     /// The bundled files that belong to no package.
     pub(crate) own_sources: Vec<PathBuf>,
 }
@@ -133,11 +131,6 @@ impl Project {
             (format!("{}.positions", project.bundle_name), origins),
             (project.bundle_name.clone(), bundle.code),
         ];
-        if directory.is_some() {
-            let named = script::named_variables(root, &bundle.origins.sources);
-            let name = format!("{GENERATED}/variables.json");
-            files.push((name, serde_json::json!(named).to_string()));
-        }
         for wasm in &bundle.wasm {
             // The sandbox looks for the positions of every generated module, and would report them as missing.
             let positions = r#"{"sources":[],"positions":[]}"#.to_owned();
@@ -160,7 +153,6 @@ impl Project {
             unbundled: None,
             imported: Vec::new(),
             preload: None,
-            uses_fs,
             own_sources: own_sources.map(|it| root.join(it)).collect(),
             lock_path: (path != "-").then(|| format!("{path}.lock").into()),
             library_files: Some(library_files)

@@ -12,7 +12,9 @@ use crate::connection::settings;
 use crate::flags;
 use crate::job::blocked::BlockedNotice;
 use crate::job::completeness::Reduction;
+use crate::job::origin::Origin;
 use crate::job::polling::{self, OnOutage};
+use crate::job::verdict;
 use crate::job::{job_status, run_notes};
 use crate::terminal::failure::{Failure, Reason};
 use crate::terminal::progress::Progress;
@@ -143,16 +145,21 @@ pub(crate) fn follow(client: &Client, job: &str, wait: Wait) -> Result<(), Failu
     progress.clear();
     let state = ended?.ok_or_else(|| timed_out(client, job, wait.poll.limit))?;
     run_notes::print(&state.parsed.notes);
+    let check_verdict = || match state.parsed.condition.verdict {
+        Some(_) => verdict::check(client, job, Origin::load(job).as_ref()),
+        None => Ok(()),
+    };
     if wait.is_json {
         output::out(&output::indented(&state.json));
-        return check_outcome(&state).and_then(|()| check_complete(&state.parsed));
+        check_outcome(&state)?;
+        return check_complete(&state.parsed).and_then(|()| check_verdict());
     }
     if state.parsed.status == JobStatus::Failed {
         return Err(Failure::message(failed(&state.parsed)));
     }
     output::out(&format!("Result: {}", output::result_text(state.result())));
     run_notes::report(client, job, &state);
-    check_complete(&state.parsed)
+    check_complete(&state.parsed).and_then(|()| check_verdict())
 }
 
 fn check_complete(JobView { task, .. }: &JobView) -> Result<(), Failure> {
@@ -166,7 +173,8 @@ fn check_complete(JobView { task, .. }: &JobView) -> Result<(), Failure> {
 
 fn failed(state: &JobView) -> String {
     let unit = unit_name(state.task.items.is_some());
-    job_status::failed(state.error.as_deref().unwrap_or("unknown"), unit)
+    let error = state.error.as_deref().unwrap_or("unknown");
+    job_status::failed(error, state.failure.as_ref(), unit)
 }
 
 /// Converts a failed job or script into a failure with a detailed exit code.

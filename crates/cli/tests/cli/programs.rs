@@ -65,12 +65,16 @@ pub(crate) fn job(status: &str, shards: Value, reducer: &Value, result: Value) -
     Reply::Json(200, state.to_string())
 }
 
-/// Handles the routes that all these mock servers share: the key check, uploads, datasets and submissions.
+/// Handles the routes that all these mock servers share: the key check, uploads, datasets, submissions, and the
+/// look at a job's verdict.
 pub(crate) fn common_routes(request: &Request) -> Reply {
     let (method, path) = request.line.split_once(' ').unwrap();
     match (method, path.split('?').next().unwrap()) {
         ("get", "/api/auth/check") => Reply::Json(200, r#"{"ok":true}"#.into()),
         ("get", "/api/sessions") => Reply::Json(200, r#"{"sessions":[]}"#.into()),
+        ("get", _) if path.ends_with("?result=none") => {
+            job("done", Value::Null, &Value::Null, Value::Null)
+        }
         ("put", path) => {
             let hash = path.strip_prefix("/api/files/").unwrap();
             let stored = json!({"hash": hash, "bytes": request.body.len()});

@@ -8,13 +8,9 @@ use serde_json::json;
 use crate::programs::{JOB, cluster, command, common_routes, job, stderr};
 use crate::routes::{Reply, Routes};
 
-/// Mocks a finished job with a sum, and one line in its log.
-fn summing(log: &'static str) -> Routes {
+/// Mocks a finished job with a sum.
+fn summing() -> Routes {
     Routes::new(move |request| match request.line.as_str() {
-        line if line.contains("/logs?after=0") => Reply::Json(
-            200,
-            format!("{}\n", json!({"seq": 1, "shard": 0, "line": log})),
-        ),
         line if line.contains("/logs?") => Reply::Json(200, String::new()),
         line if line.starts_with(&format!("get /api/jobs/{JOB}")) => {
             let reducer = json!({"type": "sum", "fields": ["n", "x"]});
@@ -36,7 +32,7 @@ fn summing(log: &'static str) -> Routes {
 
 #[test]
 fn argument_keeps_its_digits_or_is_refused() {
-    let (server, directory) = (summing(""), tempfile::tempdir().unwrap());
+    let (server, directory) = (summing(), tempfile::tempdir().unwrap());
     fs::write(directory.path().join("f.js"), "return args").unwrap();
     let run = |flags: &[&str]| {
         cluster(
@@ -62,38 +58,9 @@ fn argument_keeps_its_digits_or_is_refused() {
 #[test]
 fn sum_of_integers_has_all_its_digits() {
     let directory = tempfile::tempdir().unwrap();
-    let output = cluster(&summing(""), directory.path(), &["results", JOB]);
+    let output = cluster(&summing(), directory.path(), &["results", JOB]);
     let printed = String::from_utf8(output.stdout).unwrap();
     assert_eq!(printed, "{\n  \"n\": 9007199254740993,\n  \"x\": 0.3\n}\n");
-}
-
-#[test]
-fn program_that_did_without_a_file_of_the_user_fails() {
-    let directory = tempfile::tempdir().unwrap();
-    let write = |name: &str, text: &str| fs::write(directory.path().join(name), text).unwrap();
-    fs::create_dir(directory.path().join("bin")).unwrap();
-    write(
-        "bin/f.js",
-        "return { n: Number((await fetch('rates.json')).ok) }",
-    );
-    let server = summing("[warn] Missing file: rates.json");
-    let run = || {
-        cluster(
-            &server,
-            directory.path(),
-            &["run", "bin/f.js", "--units", "2"],
-        )
-    };
-    assert!(run().status.success(), "{:?}", run());
-    for path in ["rates.json", "bin/rates.json"] {
-        write(path, "{}");
-        let output = run();
-        assert_eq!(output.status.code(), Some(4), "{output:?}");
-        assert!(
-            stderr(&output).contains(&format!("rates.json={path}")),
-            "{output:?}"
-        );
-    }
 }
 
 #[test]
@@ -104,7 +71,7 @@ fn setting_that_devices_would_misread_is_refused() {
         ("JST-9", "--env=A=1", "time zone JST-9 has no name"),
         ("UTC", "--env=SEED={seed}", "{seed} is not filled in"),
     ] {
-        let server = summing("");
+        let server = summing();
         let output = Command::new(env!("CARGO_BIN_EXE_cluster"))
             .args([
                 "run",

@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use http_api::ShardError;
+use http_api::{ShardError, ShardFailure};
 use range_set_blaze::RangeSetBlaze;
 use shared::ids::ShardIndex;
 use shared::reduce::Reducer;
 use shared::time::Millis;
-use shared::wire::{self, ShardResult};
+use shared::wire::{self, Misses, ShardResult};
 
 use super::Job;
 use crate::event::{Claim, Contribution, Delta, JobEnd, ShardResults};
@@ -26,6 +26,8 @@ pub(super) struct Batch {
     /// Completed shards that failed and were left out of the reduction.
     pub(super) skipped: Vec<u64>,
     pub(super) errors: Vec<ShardError>,
+    pub(super) misses: Vec<(u64, Misses)>,
+    pub(super) failure: Option<Box<ShardFailure>>,
     pub(super) verdicts: Vec<Verdict>,
     pub(super) redundant: Vec<Holder>,
     /// Whether the job was paused or resumed.
@@ -116,6 +118,8 @@ impl Job {
             rows,
             skipped,
             errors: batch.errors,
+            misses: batch.misses,
+            failure: batch.failure,
             failed_shards: self.failed_shards,
             high_water: self.reserved,
             is_paused: self.is_paused,

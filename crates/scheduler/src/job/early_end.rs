@@ -1,5 +1,6 @@
 //! Ends that come before the last shard: a search's hit, and the failure limit.
 
+use http_api::ShardFailure;
 use shared::reduce::{Reducer, ReducerState};
 use shared::wire::ShardResult;
 
@@ -59,6 +60,12 @@ impl Job {
                 JobEnd::at_failure_limit(self.policy, self.failed_shards + elsewhere, detail)
         {
             self.end(end);
+            self.batch.failure = last.map(|(shard, result)| {
+                Box::new(ShardFailure {
+                    failure_limit: self.policy.max_failures,
+                    ..ShardFailure::of(shard, result)
+                })
+            });
         }
     }
 }

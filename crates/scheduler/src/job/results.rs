@@ -1,12 +1,12 @@
 //! Result handling for a job: fold it, retry the shard or end the job, and choose the worker's disposition.
 
-use http_api::{ItemError, ShardError};
+use http_api::{ItemError, ShardError, ShardFailure};
 use shared::ids::{AttemptId, ShardIndex, WorkerId, WorkerSessionId};
 use shared::job::OnShardError;
 use shared::limits::MAX_SHARD_ATTEMPTS;
 use shared::plan::Plan;
 use shared::reduce::{ReduceError, Reducer};
-use shared::wire::{AttemptRange, Disposition, ResultStatus, ShardResult};
+use shared::wire::{AttemptRange, Disposition, FailureKind, ResultStatus, ShardResult};
 
 use super::{Job, MAX_CRASHED_SHARDS};
 use crate::assignment_batch::Slot;
@@ -165,7 +165,8 @@ impl Job {
         self.batch.redundant.extend(redundant);
         if let Some(error) = self.compile_error(&result) {
             self.contribution(worker).failed += 1;
-            self.end(JobEnd::Failed(error));
+            self.note_misses(shard, &result);
+            self.end_for(ShardFailure::of_kind(shard, result.failure_kind()), error);
         } else {
             self.fold(worker, shard, result);
         }
@@ -499,7 +500,16 @@ impl Job {
         }
     }
 
-    fn fold(&mut self, worker: &WorkerId, shard: u64, result: ShardResult) {
+    fn fold(&mut self, worker: &WorkerId, shard: u64, mut result: ShardResult) {
+        self.note_misses(shard, &result);
+        // Most shards repeat what their libraries have lacked, which would multiply the size of the stored results.
+        let is_plain = result.has_returned() && result.misses().is_some_and(|it| !it.is_of_command);
+        if let Some(details) = &mut result.details
+            && is_plain
+            && details.notes.is_empty()
+        {
+            details.misses = None;
+        }
         let Some(reducer) = &self.reducer else {
             self.complete(worker, shard, &result);
             return self.end(JobEnd::Single(result));
@@ -532,8 +542,27 @@ impl Job {
             Err(error) => {
                 self.contribution(worker).failed += 1;
                 let cause = why_it_failed(&error, shard, &result);
-                self.end(JobEnd::Failed(format!("reducer_error:{error}{cause}")));
+                let lacks_number = matches!(error, ReduceError::NotNumeric { .. });
+                let failure = match (result.has_returned(), lacks_number) {
+                    (false, _) => ShardFailure {
+                        message: Some(message_with_line(&result)),
+                        ..ShardFailure::of(shard, &result)
+                    },
+                    (true, true) => ShardFailure::of_kind(shard, FailureKind::NotNumeric),
+                    (true, false) => ShardFailure::of_kind(shard, FailureKind::Other),
+                };
+                self.end_for(failure, format!("reducer_error:{error}{cause}"));
             }
+        }
+    }
+
+    /// Only a result that counts gets here, so an outvoted device cannot put a job in doubt.
+    fn note_misses(&mut self, shard: u64, result: &ShardResult) {
+        let last = self.batch.misses.last().map(|(_, misses)| misses);
+        if let Some(misses) = result.misses()
+            && (misses.failed_commands > 0 || last != Some(misses))
+        {
+            self.batch.misses.push((shard, misses.clone()));
         }
     }
 
@@ -543,7 +572,7 @@ impl Job {
         if result.has_returned() || self.reducer.is_none() || self.compiles() {
             return None;
         }
-        let error = ItemError::of(result).filter(ItemError::is_compile_error)?;
+        let error = ItemError::of(result).filter(|it| it.failure_kind.fails_everywhere())?;
         Some(error.summary())
     }
 
@@ -566,7 +595,7 @@ impl Job {
     fn fail_for(&mut self, worker: &WorkerId, shard: u64, result: &ShardResult) {
         self.contribution(worker).failed += 1;
         let cause = result.error_message().unwrap_or("no message");
-        self.end(JobEnd::Failed(given_up(shard, cause)));
+        self.end_for(ShardFailure::of(shard, result), given_up(shard, cause));
     }
 
     /// The worker's contribution entry in this batch; a new one if another worker's came last.
@@ -631,9 +660,13 @@ fn why_it_failed(error: &ReduceError, shard: u64, result: &ShardResult) -> Strin
             false => String::new(),
         };
     }
+    let (code, message) = (result.status.exit_code(), message_with_line(result));
+    format!(" Shard {shard} had failed with exit code {code}: {message}")
+}
+
+fn message_with_line(result: &ShardResult) -> String {
     let message = result.error_message().unwrap_or("no message");
-    let code = result.status.exit_code();
     let line = ItemError::of(result).and_then(|error| error.line);
     let line = line.map_or_else(String::new, |line| format!(" (line {line})"));
-    format!(" Shard {shard} had failed with exit code {code}: {message}{line}")
+    format!("{message}{line}")
 }

@@ -1,18 +1,20 @@
 use http_api::validation::parse_add;
-use http_api::{ShardError, TaskBrief};
+use http_api::{JobVerdict, ShardError, TaskBrief};
 use range_set_blaze::RangeSetBlaze;
 use scheduler::{Delta, Ending, JobEnd};
 use shared::ids::{JobId, ShardIndex};
 use shared::job::JobSpec;
 use shared::reduce::ReducerState;
-use shared::wire::{ResultStatus, ShardResult};
+use shared::wire::{Misses, ResultStatus, ShardResult};
 use tokio::sync::oneshot;
 
 use super::samples::{
     StoreLocation, collecting_job, delta, job_id, only_unfinished, persist, sharded_job,
 };
 use crate::jobs::Sharing;
-use crate::{EndedJobs, NewJob, Outcome, Reopening, Store, StoreError, StoredJob};
+use crate::{
+    EndedJobs, NewJob, Outcome, Reopening, ReusedRange, ReusedResults, Store, StoreError, StoredJob,
+};
 
 fn add_job(number: u8) -> NewJob {
     NewJob {
@@ -152,6 +154,70 @@ pub(crate) async fn errors_accumulate_until_their_shards_are_retried(location: &
     assert_eq!(read(&*store, job).await.errors, expected);
     store.reopen_job(job).await.unwrap();
     assert_eq!(read(&*store, job).await.errors, []);
+}
+
+pub(crate) async fn misses_outlast_a_retry_and_a_reuse_but_a_verdict_does_not(
+    location: &dyn StoreLocation,
+) {
+    let (job, store) = (job_id(1), location.open());
+    let failed = ShardResult::failed(ResultStatus::Threw, 1, "no".into());
+    let returned = ShardResult {
+        status: ResultStatus::Returned,
+        ..failed.clone()
+    };
+    let lacking = |seq, shard, path: &str, result: &ShardResult| {
+        let misses = Misses {
+            paths: [path.to_owned()].into(),
+            ..Misses::default()
+        };
+        Delta {
+            misses: vec![(shard, misses)],
+            rows: vec![(ShardIndex(shard), result.clone())].into(),
+            end: (shard == 1).then_some(JobEnd::Reduced),
+            ..delta(job, seq, shard..=shard)
+        }
+    };
+    let verdict = |stored: &StoredJob, doubt: Option<&str>| JobVerdict {
+        record_id: stored.record.id(),
+        doubt: doubt.map(str::to_owned),
+    };
+    store.insert_job(collecting_job(1, 2)).await.unwrap();
+    persist(&*store, lacking(1, 0, "a", &returned))
+        .await
+        .unwrap();
+    let early = verdict(&read(&*store, job).await, None);
+    assert!(!store.judge(job, early.clone()).await.unwrap());
+    persist(&*store, lacking(2, 1, "b\0", &failed))
+        .await
+        .unwrap();
+    assert!(!store.judge(job, early).await.unwrap());
+    let ended = read(&*store, job).await;
+    assert_eq!(ended.record.examples, [(0, "a".into()), (1, "b\0".into())]);
+    for doubt in [None, Some("why"), None] {
+        assert!(store.judge(job, verdict(&ended, doubt)).await.unwrap());
+    }
+    store.close().await.unwrap();
+    drop(store);
+
+    let store = location.open();
+    let stored = read(&*store, job).await.record.verdict;
+    assert_eq!(stored, Some(verdict(&ended, Some("why"))));
+    let (from, to, count) = (0, 0, 1);
+    let ranges = vec![ReusedRange {
+        job,
+        from,
+        to,
+        count,
+    }];
+    let reusing = store.insert_reusing(collecting_job(2, 1), ReusedResults { ranges });
+    reusing.await.unwrap();
+    let inherited = read(&*store, job_id(2)).await.record;
+    assert_eq!(
+        (&inherited.misses, inherited.verdict),
+        (&ended.record.misses, None)
+    );
+    store.reopen_job(job).await.unwrap();
+    assert_eq!(read(&*store, job).await.record, ended.record);
 }
 
 pub(crate) async fn result_rows_are_paged_by_shard_without_duplicates(

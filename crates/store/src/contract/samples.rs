@@ -111,6 +111,8 @@ pub(crate) fn delta(job: JobId, seq: u64, completed: std::ops::RangeInclusive<u6
         skipped: RangeSetBlaze::new(),
         rows: [].into(),
         errors: Vec::new(),
+        misses: Vec::new(),
+        failure: None,
         failed_shards: 0,
         reducer_state: None,
         high_water: 100,

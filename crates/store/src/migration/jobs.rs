@@ -175,6 +175,8 @@ pub(super) fn to_file(
             checked: stored.checked.clone(),
             incompatible: stored.incompatible.clone(),
             errors: stored.errors.clone(),
+            record: stored.record.clone(),
+            failure: stored.failure.clone(),
         };
         let handed_out = completed.last().map_or(0, |last| last + 1);
         file.prepare_cached(

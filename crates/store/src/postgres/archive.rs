@@ -81,7 +81,7 @@ fn reopen(context: &mut WriteContext<'_>, id: JobId) -> Result<Reopening, Postgr
     let count = i64::try_from(failed.len()).unwrap_or(i64::MAX);
     let now = number(context.now.0);
     connection.execute(sql, &[&key, &now, &count, &failed_text])?;
-    Findings::update(connection, id, |findings| findings.errors.clear())?;
+    Findings::update(connection, id, Findings::reopen)?;
     let reopened = unfinished_job(connection, context.node, id)?;
     Ok(reopened.map_or(Reopening::Unknown, |job| Reopening::Reopened(Box::new(job))))
 }

@@ -62,7 +62,7 @@ pub(super) fn write(
         || hit.is_some()
         || has_rows
         || !folded.skipped.is_empty()
-        || !folded.errors.is_empty()
+        || folded.has_reports()
         || folded.asks.is_some()
         || folded.pause_request.is_some()
         || last.end.is_some();
@@ -94,8 +94,8 @@ pub(super) fn write(
         let key = job.as_bytes().as_slice();
         connection.execute(sql, &[&key, &skipped, &folded.pause_request])?;
     }
-    if !folded.errors.is_empty() {
-        Findings::update(connection, job, |it| it.add_errors(&folded.errors))?;
+    if folded.has_reports() {
+        Findings::update(connection, job, |it| it.add_reports(folded))?;
     }
     if let Some((seq, claim)) = folded.asks.filter(|_| last.end.is_none()) {
         if claim.leaves {
@@ -147,11 +147,11 @@ fn update_part(
                checks = coalesce($9, checks), changed = pg_current_xact_id() \
                WHERE job = $1 AND node = $2 AND open @> $5::text::int8multirange RETURNING isempty(open) AS done";
     let completed = ranges::to_text(&folded.completed);
-    // The errors of all nodes are in the job's own row.
+    // The errors and misses of all nodes are in the job's own row.
     let findings = Findings {
         checked: last.checked.as_deref().cloned(),
         incompatible: last.incompatible.clone(),
-        errors: Vec::new(),
+        ..Findings::default()
     };
     let checks = findings.encode().map(String::into_bytes);
     let state = folded.reducer_state.map(encode_state);

@@ -95,6 +95,11 @@ pub(super) fn sum<'p>(
             (_, Some(_) | None, _) => {}
         }
         sum.findings.add_errors(&part.findings.errors);
+        // Only the job's own row has these.
+        if part.node.is_none() {
+            sum.findings.record.clone_from(&part.findings.record);
+            sum.findings.failure.clone_from(&part.findings.failure);
+        }
         Incompatibility::merge(&mut sum.findings.incompatible, &part.findings.incompatible);
         match (&mut sum.findings.checked, &part.findings.checked) {
             (Some(sum), Some(own)) => sum.merge(own.clone()),

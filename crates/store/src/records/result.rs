@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 
 use serde::{Deserialize, Serialize};
-use shared::wire::{ErrorText, ResultDetails, ResultStatus, ShardResult};
+use shared::wire::{ErrorText, FailureKind, Misses, ResultDetails, ResultStatus, ShardResult};
 
 use crate::error::{Corrupt, corrupt};
 
@@ -33,6 +33,11 @@ struct Details {
     dropped_logs: u32,
     #[serde(skip_serializing_if = "is_default")]
     attempts: u32,
+    /// These two have the names and fields of the HTTP API, which are promised too.
+    #[serde(skip_serializing_if = "is_default")]
+    kind: FailureKind,
+    #[serde(skip_serializing_if = "is_default")]
+    misses: Option<Box<Misses>>,
 }
 
 #[derive(PartialEq, Serialize, Deserialize)]
@@ -67,6 +72,8 @@ impl<'a> From<&'a ShardResult> for ResultRecord<'a> {
             logs: details.logs,
             dropped_logs: details.dropped_logs,
             attempts: details.attempts,
+            kind: details.kind,
+            misses: details.misses,
         });
         Self {
             duration_us: result.duration_us,
@@ -94,6 +101,8 @@ impl ResultRecord<'_> {
             notes: details.notes,
             logs: details.logs,
             dropped_logs: details.dropped_logs,
+            kind: details.kind,
+            misses: details.misses,
             buffers: Vec::new(),
             attempts: details.attempts,
         });

@@ -186,7 +186,7 @@ fn results_of_every_version_decode() {
         logs: vec!["[log] ü".into()],
         dropped_logs: 2,
         attempts: 300,
-        buffers: Vec::new(),
+        ..ResultDetails::default()
     };
     let threw = ShardResult {
         status: ResultStatus::Threw,

@@ -13,6 +13,7 @@ use super::sql::Db;
 use super::{arrivals, sweep, usage};
 use crate::archive::{ArchiveStore, JobRemoval, Reopening};
 use crate::error::StoreFuture;
+use crate::findings::Findings;
 use crate::jobs::UnfinishedJob;
 use crate::outcomes::REMOVED;
 use crate::ranges;
@@ -113,11 +114,16 @@ fn reopen(
         .prepare_cached("DELETE FROM job_skipped WHERE job = ?1")?
         .execute((id.as_bytes(),))?;
     let sql = "UPDATE job_states SET outcome = NULL, ended_ms = NULL, updated_ms = ?2, failed_shards = 0, \
-               completed = completed - ?3, checks = NULL WHERE job = ?1";
+               completed = completed - ?3 WHERE job = ?1";
     let count = u64::try_from(failed.len()).unwrap_or(u64::MAX);
     transaction
         .prepare_cached(sql)?
         .execute(params![id.as_bytes(), now, count])?;
+    Findings::update(&mut Db(transaction), id, |findings| {
+        findings.reopen();
+        findings.checked = None;
+        findings.incompatible.clear();
+    })?;
     let Some(stored) = job(transaction, id)? else {
         return Ok(Reopening::Unknown);
     };

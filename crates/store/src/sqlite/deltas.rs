@@ -214,11 +214,11 @@ fn update_state(
         last.end.as_ref().map(|_| running.0),
         added_row_bytes,
     ])?;
-    if last.checked.is_some() || !last.incompatible.is_empty() || !folded.errors.is_empty() {
+    if last.checked.is_some() || !last.incompatible.is_empty() || folded.has_reports() {
         Findings::update(&mut Db(transaction), last.job, |findings| {
             findings.checked = last.checked.as_deref().cloned();
             findings.incompatible.clone_from(&last.incompatible);
-            findings.add_errors(&folded.errors);
+            findings.add_reports(folded);
         })?;
     }
     Ok(())

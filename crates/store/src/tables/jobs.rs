@@ -161,6 +161,8 @@ pub(crate) fn stored_job(
         checked: findings.checked,
         incompatible: findings.incompatible,
         errors: findings.errors,
+        record: findings.record,
+        failure: findings.failure,
         workers: row.get("workers")?,
     })
 }

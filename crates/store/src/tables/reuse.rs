@@ -3,6 +3,7 @@
 use shared::ids::JobId;
 
 use crate::error::corrupt;
+use crate::findings::Findings;
 use crate::outcomes::REDUCED;
 use crate::reuse::ReusedResults;
 use crate::sql::{Param, Sql, SqlResult, number};
@@ -49,6 +50,11 @@ pub(crate) fn copy(db: &mut dyn Sql, job: JobId, results: &ReusedResults) -> Sql
     };
     if execute_each(db, sql, job, &numbers, used)? != results.count() {
         return Err(corrupt("a finished job lacks results").into());
+    }
+    // The submitter may have got a file since that the earlier shards lacked, so their records are judged again.
+    for earlier in results.jobs() {
+        let misses = Findings::read(db, earlier)?.record.misses;
+        Findings::update(db, job, |findings| findings.record.misses.add(&misses))?;
     }
     // Earlier releases stored files without their shard, as shard -1.
     numbers.extend(results.jobs().into_iter().map(|it| (it, [-1, -1, 0, 0])));

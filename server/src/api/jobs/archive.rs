@@ -13,7 +13,7 @@ use super::{lookup, missing_inputs};
 use crate::api::extract::Submitter;
 use crate::api::run_to_completion;
 use crate::app::App;
-use crate::dispatch::ReadyJob;
+use crate::dispatch::{ReadyJob, job_status};
 use crate::http::problem::ApiError;
 
 /// `DELETE /api/jobs/<id>`
@@ -55,6 +55,11 @@ pub(crate) async fn retry(
         return Err(ApiError::Gone(
             "This job's results are for the program or command that submitted it; run that program again instead."
                 .into(),
+        ));
+    }
+    if job_status::doubt(&stored).is_some() {
+        return Err(ApiError::Conflict(
+            "The job's results are in doubt, and a retry would lack the same; follow its `doubt`, and submit it again.",
         ));
     }
     let claim = app.client_keys.claim_to_submit(stored.owner.clone());

@@ -206,6 +206,7 @@ async fn shown(app: &App, stored: &StoredJob) -> Result<JobState, ApiError> {
             .map_or(stored.progress.failed_shards, |it| it.failed),
         TaskView::Add { .. } => 0,
     };
+    state.failures += stored.record.misses.failed_commands;
     state.found = stored.has_hit().filter(|_| state.status == JobStatus::Done);
     state.partial = None;
     state.created_at = Some(IsoTime(stored.created_at));

@@ -2,7 +2,7 @@
 
 use http_api::{
     Checked, ControlState, ItemsResult, JobCondition, JobState, JobStatus, ReducedResult,
-    RunEnvelope, ShardFailure, TaskView, hints, unit_name,
+    RunEnvelope, TaskView, hints, unit_name,
 };
 use scheduler::{Ending, JobProgress};
 use serde_json::value::{RawValue, to_raw_value};
@@ -95,6 +95,7 @@ pub(super) fn of_stored(stored: &StoredJob, keys: &ClientKeys, detail: Detail) -
     state.status = status;
     let is_key_removed = keys.is_removed(&stored.owner);
     state.condition = job_status::condition_of_stored(stored, is_key_removed);
+    state.doubt = job_status::doubt(stored);
     state.notes = notes(&stored.spec, &stored.incompatible, failed_shards);
     state.notes.extend(missing_item_note(stored));
     state.notes.extend(difference_note(stored.checked.as_ref()));
@@ -216,7 +217,8 @@ fn without_result(state: &mut JobState, stored: &StoredJob, error: &str) {
         ..
     } = &stored.progress;
     state.error = Some(error.into());
-    state.error_message = ShardFailure::in_job_error(error).map(|it| it.describe(state.unit()));
+    state.error_message = (stored.failure.as_ref()).and_then(|it| it.describe(state.unit()));
+    state.failure.clone_from(&stored.failure);
     state.partial = reducer_state
         .as_ref()
         .and_then(|folded| partial(&stored.spec, folded, *completed));
@@ -238,6 +240,8 @@ fn unfinished(
         result: None,
         error: None,
         error_message: None,
+        failure: None,
+        doubt: None,
         partial: None,
         condition: Default::default(),
         waiting: None,

@@ -166,6 +166,11 @@ pub(super) fn all(base: &str, known: &Known) -> Vec<Route> {
         },
         with(&["DELETE"], get("/api/jobs/{job}", 200)),
         order("/api/jobs/{job}/retry", 409),
+        get("/api/jobs/{job}/misses", 200),
+        Route {
+            good: 409,
+            ..submit("/api/jobs/{job}/verdict", "{\"recordId\":\"other\"}", 400)
+        },
         get("/api/jobs/{job}/results", 200),
         order("/api/jobs/stop-all", 200),
         order("/api/jobs/{job}/pause", 400),

@@ -159,7 +159,6 @@ async function explainFault(error) {
     faultLine = line;
     faultColumn = column;
   }
-  // The stack of no error that is thrown begins like this.
   const place = JOB_FILE + ':' + faultLine + ':' + faultColumn;
   return { __proto__: null, form: null, compileBody: null, body: null, error: (job.isProgram ? '' : 'compile: ') + message, place };
 }

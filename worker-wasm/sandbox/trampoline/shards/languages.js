@@ -16,6 +16,7 @@ import { job } from '../values/job.js';
 import { reportProgress } from '../values/live.js';
 import { MAX_LINE } from '../values/log.js';
 import { describe } from '../values/look.js';
+import { lack } from '../values/misses.js';
 import { excerpt } from '../values/text.js';
 import { bytesIn, itemFiles, textIn } from '../values/values.js';
 import { restoredBytes, resumedFrom, saveCheckpoint } from '../environment/checkpoints.js';
@@ -55,6 +56,7 @@ async function startRuntime(shared, mayCache) {
     },
     itemFiles: () => itemFiles,
     bytesJson,
+    lack,
     repeatsBefore,
     progress: reportProgress,
     checkpoint: saveCheckpoint,
@@ -94,7 +96,7 @@ export async function loadForeign(hasItems, isFirst) {
 function answered(answer) {
   if (answer[0] === '!') {
     const error = parse(sliceText(answer, 1));
-    return failed(textOf(error[0]), textOf(error[1]));
+    return failed(textOf(error[0]), textOf(error[1]), error.length > 2 && typeof error[2] === 'string' ? excerpt(error[2], MAX_LINE) : undefined);
   }
   const end = indexOf(answer, '\n');
   const note = sliceText(answer, 1, end);

@@ -5,6 +5,7 @@ import { awaitable, define, defineProperty, G, indexOf, postReport, sliceText } 
 import { job, setJob } from '../values/job.js';
 import { reportProgress } from '../values/live.js';
 import { beginLoadingLog } from '../values/log.js';
+import { beginMisses } from '../values/misses.js';
 import { fileOf, filesOf } from '../values/values.js';
 import { checkpointValue, withRestored } from '../environment/checkpoints.js';
 import { hideTime } from '../environment/clock.js';
@@ -15,6 +16,7 @@ import { installWeb } from '../environment/web/web.js';
 import { storedFileOf } from './derived.js';
 import { loadForeign, RUNTIME } from './languages.js';
 import { unpackFiles } from './packs.js';
+import { COMMAND_FILE } from './processes.js';
 import { forgetModules, loadProgram } from './program.js';
 import { argsOfJob } from './shard.js';
 /** @import { Job } from '../values/job.js' */
@@ -71,9 +73,11 @@ function installProgramGlobals() {
 /** @type {(message: Job, hasItems: boolean) => Promise<void>} */
 export async function load(message, hasItems) {
   const isFirst = job === null;
+  const isSameProgram = !isFirst && job.code === message.code && job.fileList === message.fileList;
   completeJob(message, job);
   setJob(message);
   beginLoadingLog();
+  beginMisses(job.isForeign, COMMAND_FILE in job.filesByName, isSameProgram);
   if (isFirst) installSettings();
   if (job.isForeign) {
     await awaitable(loadForeign(hasItems, isFirst));

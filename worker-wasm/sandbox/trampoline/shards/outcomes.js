@@ -20,9 +20,12 @@ function whatLacks() {
 
 export const RETURNED = 0;
 const THREW = 1;
-const outcome = (status, value, type, message, stack, note) =>
-  ({ __proto__: null, status, value, type, message, stack, note });
-export const failed = (message, stack) => outcome(THREW, '', null, message + whatLacks(), stack, null);
+const outcome = (status, value, type, message, stack, note, kind = null) =>
+  ({ __proto__: null, status, value, type, message, stack, note, kind });
+// Engines have no class for a stack overflow.
+const failureKindOf = (message) => (indexOf(message, 'Maximum call stack size') >= 0 || indexOf(message, 'too much recursion') >= 0 ? 'recursion' : null);
+// `kind` is a `FailureKind` of `shared/src/wire/failure_kind.rs`.
+export const failed = (message, stack, kind = failureKindOf(message)) => outcome(THREW, '', null, message + whatLacks(), stack, null, kind);
 export const succeeded = (value, type, note) => outcome(RETURNED, value, type, null, null, note);
 
 function typeOf(value) {

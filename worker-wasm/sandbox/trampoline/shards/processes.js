@@ -5,7 +5,7 @@ import { job } from '../values/job.js';
 import { keepRealm } from '../environment/realm-image.js';
 import { isRuntimeSpent } from './languages.js';
 
-const COMMAND_FILE = '.cluster/command.json';
+export const COMMAND_FILE = '.cluster/command.json';
 
 /** `null` unless the job is a Node script. @type {(() => boolean) | null} */
 let restoreRealm = null; // per job

@@ -44,7 +44,6 @@ export function isSpent(message) {
 export function addWarnings(result, advice) {
   const addNote = (/** @type {string} */ note) => (result.note = result.note === null ? note : result.note + '; ' + note);
   const missing = reportMissingFiles();
-  // This note comes first, because the command line recognises notes by their start.
   if (missing !== null && result.message === null) result.note = result.note === null ? missing : missing + '; ' + result.note;
   if (result.message === null) forgetSuspicion();
   if (trapMessage !== null && indexOf(result.message ?? '', trapMessage) < 0) addNote('The program caught a WebAssembly failure: ' + trapMessage);

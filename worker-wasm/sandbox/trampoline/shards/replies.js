@@ -4,6 +4,7 @@ import { now, postReport, round, stringify } from '../boundary/api.js';
 import { delivery, ENVELOPE_BYTES, inlineBytes, takeBuffers } from '../values/binary.js';
 import { job } from '../values/job.js';
 import { lineJson, linesWritten, MAX_LINE, oldestLine } from '../values/log.js';
+import { takeMisses } from '../values/misses.js';
 import { MAX_TEXT, utf8Bytes } from '../values/text.js';
 import { quoted, RETURNED } from './outcomes.js';
 
@@ -40,6 +41,7 @@ function details(result) {
     room -= utf8Bytes(stackJson);
     text += '\ts' + stackJson;
   }
+  if (result.kind !== null) text += '\tk' + stringify(result.kind);
   if (note !== null) text += '\tn' + quoted(note, MAX_LINE, MAX_TEXT);
   const lines = keptLines(room);
   if (lines.isCut) text += '\tn"Console lines were dropped so that the result fits."';
@@ -65,5 +67,5 @@ export function flush() {
 // One line a shard: JSON text holds neither tabs nor line breaks.
 export function reply(id, result, elapsedMs) {
   replies += id + '\t' + result.status + '\t' + round(elapsedMs * 1000) + '\t' + result.value
-    + details(result) + takeBuffers() + '\n';
+    + details(result) + takeMisses() + takeBuffers() + '\n';
 }

@@ -54,7 +54,7 @@ async function work() {
       prepareProcesses();
     }
     // Somebody only wants to know whether the code can run.
-    if (count === 0 && !job.reportsReady) reply(0, program.error !== null ? failed(program.error, program.place) : succeeded('', null, null), 0);
+    if (count === 0 && !job.reportsReady) reply(0, program.error !== null ? failed(program.error, program.place, 'invalid') : succeeded('', null, null), 0);
     // For shards that wait: what is finished must not wait with them.
     const timer = count > 1 ? setNativeTimeout(flush, FLUSH_MS) : 0;
     setItemFiles(named);
@@ -76,7 +76,7 @@ async function work() {
       try {
         if (job.isForeign && foreign === null) await awaitable(loadForeign(items !== null, false));
         if (job.isForeign) result = runForeign(table, row, item);
-        else if (program.error !== null) result = failed(program.error, program.place);
+        else if (program.error !== null) result = failed(program.error, program.place, 'invalid');
         else {
           let value = start(table, row, item);
           if (isPending) value = (await supervised(value)).value;

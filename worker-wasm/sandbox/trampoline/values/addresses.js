@@ -20,11 +20,19 @@ export function shortAddress(url) {
   return address.slice(JOB_URL.length).replace(/(?:%[\da-f]{2})+/gi, (escapes) => new URLSearchParams('=' + escapes).get('') ?? '');
 }
 
+/** The last address that was spelled with a leading `..`, which its URL may have lost. */
+let climbing = { url: '', text: '' }; // per executor
+
+/** Returns the path that a job file's address stands for on the submitter's machine. @param {string} url */
+export const spelledPath = (url) => shortAddress(url === climbing.url ? JOB_URL + climbing.text : url);
+
 /** @type {(address: unknown, base: string) => string} */
 export function resolveUrl(address, base) {
   const text = textOf(address);
   try {
-    return new URL(text, base).href;
+    const url = new URL(text, base).href;
+    if (base === JOB_URL && text[0] === '.' && text[1] === '.') climbing = { url, text };
+    return url;
   } catch {
     throw new DOMException(text + ' is not a valid URL', 'SyntaxError');
   }

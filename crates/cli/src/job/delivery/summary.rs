@@ -4,7 +4,7 @@ use http_api::{ResultLine, ResultsEnd, ResultsSummary};
 use serde_json::value::RawValue;
 use shared::language::Language;
 
-use crate::job::job_status;
+use crate::job::{advice, job_status};
 use crate::terminal::failure::{Failure, Reason};
 use crate::terminal::output;
 
@@ -76,6 +76,8 @@ impl Summary {
                 Err(Failure::WithReason(Reason::ItemsFailed, text))
             });
         }
+        let first_error = self.results.first_error.as_ref();
+        let advice = first_error.map_or_default(|(_, error)| advice::note(error.failure_kind));
         let first = self
             .results
             .first_error
@@ -90,7 +92,7 @@ impl Summary {
             format!(
                 "{failed} of {} items failed{first}\n\
                  Note: `cluster results {job}{server}` has a line with \"error\" for each; \
-                 `cluster retry {job}{server}` tries them again",
+                 `cluster retry {job}{server}` tries them again{advice}",
                 end.items
             ),
         ))

@@ -1,12 +1,16 @@
 //! Applies what a program did to its files on a device. A device's report is untrusted, and only selects among the paths
 //! that the command line allows.
 
+use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
+use http_api::Questions;
 use serde::Deserialize;
+use shared::language::Language;
+use shared::wire::Misses;
 
 use super::journal::{Files, StoredPath};
 use super::layout::{Layout, LocalFile, Version};
@@ -15,6 +19,7 @@ use super::task::Task;
 use crate::job::delivery::{Content, Downloads, WriteError, stamp};
 use crate::job::device_path;
 use crate::job::input::normalised;
+use crate::job::origin::Origin;
 use crate::terminal::output::shell_quoted;
 
 const SCRATCH: &str = "/tmp";
@@ -25,9 +30,6 @@ const CACHES: [&str; 2] = ["/__pycache__/", "/.cache/"];
 pub(super) struct Report {
     written: BTreeMap<String, Content>,
     removed: Vec<String>,
-    /// Paths that the program looked for in vain.
-    missed: Vec<String>,
-    listed: Vec<String>,
 }
 
 /// A file to replace or create.
@@ -42,6 +44,8 @@ struct Change<'c> {
 /// The local files of a job's command lines.
 pub(super) struct Changes<'s> {
     shared: &'s Layout,
+    shared_locals: BTreeSet<PathBuf>,
+    submitter: (&'s Origin, Language),
     /// The absolute paths that earlier items have written, and their directories.
     written: BTreeSet<PathBuf>,
     /// A part of the names of temporary files.
@@ -90,9 +94,11 @@ fn shown(path: &Path) -> String {
 }
 
 impl<'s> Changes<'s> {
-    pub(super) const fn new(shared: &'s Layout, tag: String) -> Self {
+    pub(super) fn new(shared: &'s Layout, submitter: (&'s Origin, Language), tag: String) -> Self {
         Self {
             shared,
+            shared_locals: shared.locals(),
+            submitter,
             written: BTreeSet::new(),
             tag,
         }
@@ -113,7 +119,6 @@ impl<'s> Changes<'s> {
         stdout: &Content,
         downloads: &mut Downloads<'_>,
     ) -> Result<Staged, WriteError> {
-        self.check_reads(task, report)?;
         let mut changes = Vec::new();
         for (path, content) in &report.written {
             changes.extend(self.change(task, path, content)?);
@@ -166,52 +171,20 @@ impl<'s> Changes<'s> {
     }
 
     /// Refuses the item if the program would have found more on this machine, since it may have gone on without it.
-    fn check_reads(&self, task: &Task, report: &Report) -> Result<(), WriteError> {
-        let is_hidden = |path: &Path| {
-            path.file_name()
-                .is_some_and(|it| it.as_encoded_bytes().starts_with(b"."))
+    pub(super) fn check_misses(&self, task: &Task, misses: &Misses) -> Result<(), WriteError> {
+        let own = LazyCell::new(|| task.layout.locals());
+        let is_known = |path: &Path, is_match: bool| {
+            let mut trees = task.layout.trees.iter().chain(&self.shared.trees);
+            [&self.written, &self.shared_locals, &*own]
+                .iter()
+                .any(|it| it.contains(path))
+                || (is_match && trees.any(|it| path.starts_with(it)))
         };
-        let is_input = |path: &Path| path.exists() && !self.written.contains(&normalised(path));
-        let layouts = [&task.layout, self.shared];
-        // The paths are normalised, so that none leaves the known directories.
-        for path in report.missed.iter().map(|it| device_path::resolve("/", it)) {
-            let is_named = layouts.iter().any(|it| it.has(&path));
-            let mut locals = self.nearest(task, &path).into_iter().map(|it| it.1);
-            if let Some(local) =
-                locals.find(|it| !is_named && is_input(it) && !(it.is_dir() && is_hidden(it)))
-            {
-                let local = shown(&local);
-                return refusal(format!(
-                    "it looked for {local}, which was not sent; add --file {}",
-                    shell_quoted(&local)
-                ));
-            }
+        let (origin, language) = self.submitter;
+        match origin.doubt(&Questions::of(misses, language), &is_known) {
+            Some(doubt) => refusal(format!("it {doubt}")),
+            None => Ok(()),
         }
-        for path in report.listed.iter().map(|it| device_path::resolve("/", it)) {
-            let mut trees = layouts.iter().flat_map(|it| &it.trees);
-            if trees.any(|tree| device_path::below(&path, tree).is_some()) {
-                continue;
-            }
-            let is_sent = |name: &str| {
-                let inner = device_path::resolve(&path, name);
-                layouts.iter().any(|it| it.has(&inner))
-            };
-            for (_, local) in self.nearest(task, &path) {
-                let mut entries = fs::read_dir(&local).into_iter().flatten().flatten();
-                if entries.any(|it| {
-                    !is_hidden(&it.path())
-                        && !is_sent(&it.file_name().to_string_lossy())
-                        && is_input(&it.path())
-                }) {
-                    let local = shown(&local);
-                    return refusal(format!(
-                        "it listed the directory {local}, whose files were not sent; add --file {}",
-                        shell_quoted(&local)
-                    ));
-                }
-            }
-        }
-        Ok(())
     }
 
     /// Decides about a file that the program wrote. Returns `None` for a temporary file or a cache.
@@ -221,6 +194,17 @@ impl<'s> Changes<'s> {
         path: &str,
         content: &'c Content,
     ) -> Result<Option<Change<'c>>, WriteError> {
+        // Libraries keep their state in hidden files there.
+        if device_path::below(path, device_path::HOME).is_some_and(|it| it.starts_with('.')) {
+            return Ok(None);
+        }
+        // The command line and `--collect` name a file in the home directory by its absolute path.
+        let home = device_path::from_home(path);
+        let absolute = (home.as_ref()).map(|it| {
+            task.layout
+                .resolve(&device_path::with_slashes(&it.to_string_lossy()))
+        });
+        let path = absolute.as_deref().unwrap_or(path);
         if let Some(file) = task.layout.files.get(path).filter(|it| it.is_writable) {
             return named_change(file, content).map(Some);
         }
@@ -258,10 +242,12 @@ impl<'s> Changes<'s> {
                 .files
                 .keys()
                 .any(|it| device_path::parent(it) == SCRATCH);
-        if CACHES.iter().any(|it| path.contains(it)) || (is_scratch(path) && !is_beside_named) {
+        if CACHES.iter().any(|it| path.contains(it))
+            || (is_scratch(path) && !is_beside_named && home.is_none())
+        {
             return Ok(None);
         }
-        let local = nearest.map_or_else(|| path.into(), |it| it.1);
+        let local = (home.or(nearest.map(|it| it.1))).unwrap_or_else(|| path.into());
         let pattern = match local.extension() {
             Some(extension) => local.with_file_name("*").with_extension(extension),
             None => local.clone(),

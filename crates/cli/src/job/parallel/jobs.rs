@@ -9,6 +9,7 @@ use std::path::Path;
 use http_api::{ControlState, JobState, JobStatus, RunRequest};
 use sdk::{CallError, Client, JobAction, Submission};
 use serde_json::value::RawValue;
+use shared::language::Language;
 
 use super::changes::Changes;
 use super::history::{self, History};
@@ -19,6 +20,8 @@ use super::results::{Job, Reader, Stop};
 use super::staging;
 use super::task::Task;
 use crate::connection::settings;
+use crate::job::origin::Origin;
+use crate::job::verdict;
 use crate::job::{delivery, job_status, run_notes, verification};
 use crate::terminal::failure::Failure;
 use crate::terminal::{interrupt, output};
@@ -33,6 +36,7 @@ pub(super) struct Map<'m> {
     /// The fingerprint of the program and its options.
     pub(super) program: String,
     pub(super) tasks: &'m [Task],
+    pub(super) submitter: (&'m Origin, Language),
     pub(super) shared: &'m Layout,
     pub(super) policy: Policy,
     pub(super) output: Option<&'m Path>,
@@ -65,7 +69,7 @@ impl Map<'_> {
             client: self.client,
             tasks: self.tasks,
             ids: &ids,
-            changes: Changes::new(self.shared, journal.tag()),
+            changes: Changes::new(self.shared, self.submitter, journal.tag()),
             printer: Printer::new(self.tasks, &self.policy, self.output, &journal)?,
             journal,
         };
@@ -87,6 +91,7 @@ impl Map<'_> {
                 if let Some(Ok(state)) = job.map(|it| self.client.job_without_result(&it)) {
                     verification::report(&state);
                     run_notes::print(&state.notes);
+                    verdict::conclude(self.client, &state, printer.doubt());
                 }
                 return printer.verdict();
             }

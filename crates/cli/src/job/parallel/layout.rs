@@ -56,8 +56,8 @@ pub(super) struct Layout {
     pub(super) files: BTreeMap<String, LocalFile>,
     /// Directories that exist on the device, with only the files that are sent. One may stand for several local ones.
     directories: BTreeSet<(String, PathBuf)>,
-    /// Directories that are sent with all their files.
-    pub(super) trees: Vec<String>,
+    /// The absolute local paths of the directories that are sent with all their files.
+    pub(super) trees: Vec<PathBuf>,
 }
 
 impl Layout {
@@ -78,9 +78,11 @@ impl Layout {
         self.directories.iter().map(|it| it.0.as_str()).collect()
     }
 
-    /// Returns whether a path on the device is a named file or a directory.
-    pub(super) fn has(&self, path: &str) -> bool {
-        self.files.contains_key(path) || self.directories_at(path).next().is_some()
+    /// Returns the absolute local paths of the named files, and of the directories.
+    pub(super) fn locals(&self) -> BTreeSet<PathBuf> {
+        let files = self.files.values().map(|it| &it.local);
+        let all = files.chain(self.directories.iter().map(|it| &it.1));
+        all.map(|it| normalised(it)).collect()
     }
 
     fn directories_at<'l>(&'l self, path: &'l str) -> impl Iterator<Item = &'l (String, PathBuf)> {
@@ -162,7 +164,7 @@ impl Layout {
         });
         unreadable.map_or(Ok(()), |text| Err(Failure::message(text)))?;
         self.add_directory(typed);
-        self.trees.push(self.resolve(typed));
+        self.trees.push(normalised(root));
         files.iter().try_for_each(|file| {
             self.add_file(
                 &format!("{typed}/{}", name_in(root, file)),

@@ -251,6 +251,14 @@ impl<'p> Printer<'p> {
         }
     }
 
+    /// Returns the reason to reject the job's results, if a printed item has failed.
+    pub(super) fn doubt(&self) -> Option<String> {
+        let (failed, count, first) = (self.failed, self.tasks.len(), self.first_failure.as_ref()?);
+        Some(format!(
+            "{failed} of {count} items failed; the first is {first}"
+        ))
+    }
+
     /// Fails if a printed item has failed.
     pub(super) fn verdict(&self) -> Result<(), Failure> {
         let Some(first) = &self.first_failure else {
@@ -265,11 +273,7 @@ impl<'p> Printer<'p> {
         } else if self.policy.is_single_run {
             (Reason::JobFailed, format!("The script failed: {first}"))
         } else {
-            let (failed, count) = (self.failed, self.tasks.len());
-            (
-                Reason::ItemsFailed,
-                format!("{failed} of {count} items failed; the first is {first}"),
-            )
+            (Reason::ItemsFailed, self.doubt().unwrap_or_default())
         };
         Err(Failure::WithReason(reason, text))
     }

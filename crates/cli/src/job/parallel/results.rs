@@ -190,6 +190,9 @@ impl Reader<'_> {
             codes => codes.iter().any(|it| i64::from(*it) == outcome.exit),
         };
         item.failure = (!is_ok).then_some(ItemFailure::Exit(outcome.exit));
+        if let Some(misses) = &result.misses {
+            self.changes.check_misses(task, misses)?;
+        }
         (self.changes).stage(task, &outcome.files, &outcome.stdout, downloads)
     }
 }

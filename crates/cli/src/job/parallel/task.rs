@@ -114,6 +114,9 @@ impl Recipe {
                 }
                 let own = device_path::with_slashes(&path.to_string_lossy());
                 layout.share(name.unwrap_or(&own), &path)?;
+                if let Some(in_home) = device_path::in_home(&path).filter(|_| name.is_none()) {
+                    layout.share(&in_home, &path)?;
+                }
             }
         }
         Ok(layout)

@@ -1,6 +1,5 @@
 //! A Python program's needs: its sibling modules, its declared dependencies, and the packages that it imports.
 
-mod caller;
 mod imports;
 mod pip;
 mod script_metadata;
@@ -12,15 +11,12 @@ use std::path::{Path, PathBuf};
 
 use http_api::PackageList;
 use sdk::Client;
-use serde_json::json;
 use shared::ids::Digest32;
 use shared::language::Language;
 
 use super::{Program, ProgramArgs};
 use crate::connection::upload::unreadable;
 use crate::terminal::failure::Failure;
-use caller::CallerHas;
-pub(super) use caller::FILE as CALLER_FILE;
 
 impl Program {
     /// Adds the files and packages of a Python program to the request.
@@ -39,8 +35,7 @@ impl Program {
         let declared = script_metadata::dependencies(&code);
         let mut declared = declared.map_err(|error| Failure::usage(format!("{path}: {error}")))?;
         let directory = Path::new(path).parent().unwrap_or(Path::new(""));
-        let (modules, sources) = self.add_siblings(code, directory)?;
-        self.add_caller_list(&sources, directory)?;
+        let modules = self.add_siblings(code, directory)?;
         let is_name = |package: &String| package.parse::<Digest32>().is_err();
         if declared.is_empty() && modules.is_empty() && !self.request.packages.iter().any(is_name) {
             return Ok(());
@@ -77,29 +72,15 @@ impl Program {
         Ok(())
     }
 
-    /// Tells devices which of the paths and variables in the sources and the arguments this machine has.
-    fn add_caller_list(&mut self, sources: &[String], directory: &Path) -> Result<(), Failure> {
-        let mut found = CallerHas::default();
-        let args = json!(self.request.args).to_string();
-        for text in sources.iter().chain([&args]) {
-            found.add(text, &[Path::new("."), directory]);
-        }
-        if !found.is_empty() {
-            let hash = self.named_text(&json!(found).to_string())?;
-            self.request.files.insert(caller::FILE.to_owned(), hash);
-        }
-        Ok(())
-    }
-
     /// Adds the modules in `directory` that `code` imports, directly or not. Returns the other top-level modules that
-    /// they require, and all the sources.
+    /// they require.
     fn add_siblings(
         &mut self,
         code: String,
         directory: &Path,
-    ) -> Result<(BTreeSet<String>, Vec<String>), Failure> {
+    ) -> Result<BTreeSet<String>, Failure> {
         let (mut required, mut own) = (BTreeSet::new(), BTreeSet::new());
-        let (mut seen, mut sources) = (BTreeSet::new(), Vec::new());
+        let mut seen = BTreeSet::new();
         let mut pending = vec![(code, String::new())];
         while let Some((code, package)) = pending.pop() {
             for import in imports::of(&code, &package) {
@@ -115,15 +96,16 @@ impl Program {
                         pending.push((read(&path)?, package.replace('/', ".")));
                         let hash = self.named_file(&path)?;
                         self.request.files.insert(name, hash);
+                        self.origin.add_sent(&path);
                     }
                     own.insert(top);
                 } else if !import.is_optional {
                     required.insert(top);
                 }
             }
-            sources.push(code);
+            self.origin.add_code(&code);
         }
-        Ok((&required - &own, sources))
+        Ok(&required - &own)
     }
 
     /// The job file name and local path of a module. A file given with `--file` takes precedence.

@@ -9,35 +9,41 @@ use shared::ids::Digest32;
 use shared::language::Language;
 
 use super::Program;
-use super::python::CALLER_FILE;
 use crate::job::device_path;
 use crate::job::project::GENERATED;
 use crate::terminal::failure::Failure;
 
+/// The working directory of a Python function on a device.
+const PYTHON_FUNCTION_DIRECTORY: &str = "/home/pyodide";
+
 impl Program {
-    /// Gives each `--file` the path as typed beside its name, if the program has a file system with its root as the
-    /// working directory. `files` have their names and local paths.
+    /// Gives each `--file` the path as typed beside its name. `files` have their names and local paths.
     pub(super) fn add_typed_paths(&mut self, files: &[(String, PathBuf)]) -> Result<(), Failure> {
-        let uses_fs = self.project.as_ref().is_some_and(|it| it.uses_fs);
+        let directory = match self.request.language {
+            Some(Language::Python) => PYTHON_FUNCTION_DIRECTORY,
+            None | Some(Language::Javascript) if !self.loads_files => return Ok(()),
+            None | Some(Language::Javascript | Language::Wasm) => "/",
+        };
         let mut paths = BTreeMap::new();
         for (name, local) in files {
             let typed = device_path::with_slashes(&local.to_string_lossy());
-            let path = device_path::resolve("/", &typed);
-            // With `NAME=PATH`, the user has chosen another name.
-            if path
-                .strip_suffix(name.as_str())
-                .is_some_and(|it| it.len() > 1 && it.ends_with('/'))
-            {
-                let stored = self
-                    .aliased
-                    .get(name)
-                    .map(|hash| format!("{GENERATED}/{hash}"));
-                paths.insert(path, stored.unwrap_or_else(|| name.clone()));
+            let stored = self
+                .aliased
+                .get(name)
+                .map(|hash| format!("{GENERATED}/{hash}"));
+            let typed = device_path::resolve(directory, &typed);
+            for path in [typed].into_iter().chain(device_path::in_home(local)) {
+                // With `NAME=PATH`, the user has chosen another name.
+                if path.ends_with(&format!("/{name}"))
+                    && path != device_path::resolve(directory, name)
+                {
+                    paths.insert(path, stored.clone().unwrap_or_else(|| name.clone()));
+                }
             }
         }
-        match !paths.is_empty() && (uses_fs || self.request.language == Some(Language::Wasm)) {
-            true => self.add_generated("paths.json", &json!(paths)),
-            false => Ok(()),
+        match paths.is_empty() {
+            true => Ok(()),
+            false => self.add_generated("paths.json", &json!(paths)),
         }
     }
 
@@ -64,7 +70,7 @@ impl Program {
         request.files.retain(|name, _| match name.split_once('/') {
             Some((GENERATED, "paths.json" | "command.json")) => false,
             Some((GENERATED, rest)) => rest.parse::<Digest32>().is_err(),
-            Some(_) | None => name != CALLER_FILE,
+            Some(_) | None => true,
         });
         request
     }

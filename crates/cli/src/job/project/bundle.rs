@@ -22,7 +22,10 @@ const OPTIONS: &str = "--bundle --format=esm --platform=browser \
     --sourcemap=inline --sources-content=false --log-level=error --log-limit=5 --color=false \
     --define:global=globalThis --loader:.wasm=binary --loader:.bin=binary --loader:.csv=text";
 /// The variables of a function. A script has those of its command line.
-const ENVIRONMENT: [&str; 2] = ["process.env={}", "process.env.NODE_ENV=\"production\""];
+const ENVIRONMENT: [&str; 2] = [
+    "process.env=__variables",
+    "process.env.NODE_ENV=\"production\"",
+];
 const BUILTINS_PREFIX: &str = "node-builtins-";
 const SOURCE_MAP_COMMENT: &str = "//# sourceMappingURL=data:application/json;base64,";
 

@@ -13,6 +13,7 @@ const PROCESS_MEMBERS: &str = "arch argv browser cwd emitWarning exit hrtime mem
 /// The `@__PURE__` annotations let esbuild drop a definition that the bundle does not use.
 const BUFFER: &str = "export const Buffer = /* @__PURE__ */ (() => require('buffer').Buffer)();\n";
 const PROCESS: &str = "export const __process = /* @__PURE__ */ (() => require('process'))();\n";
+const VARIABLES: &str = "export const __variables = /* @__PURE__ */ (() => globalThis.__clusterMisses?.variables({}) ?? {})();\n";
 const IMMEDIATE: &str = "export const { setImmediate, clearImmediate } = require('timers');\n";
 
 /// The globals that the sources of a bundle need.
@@ -57,6 +58,7 @@ impl Globals {
     /// Returns the module that esbuild injects.
     pub(super) fn module(&self) -> String {
         let parts = [
+            (true, VARIABLES),
             (self.buffer, BUFFER),
             (self.package_process, PROCESS),
             (self.immediate, IMMEDIATE),

@@ -123,3 +123,9 @@ export function builtin(module) {
   });
   return Object.setPrototypeOf(Object.assign(unavailable(module), workingMembers(module)), members);
 }
+
+/**
+ * The sandbox's record of what the program lacks. A `Worker` has none.
+ * @type {{ lack: (kind: string, name?: string) => void, variables: (given: object) => object } | undefined}
+ */
+export const misses = Reflect.get(globalThis, '__clusterMisses');

@@ -1,7 +1,7 @@
 // @ts-check
 // Node's `fs` over the job's files. The file system is the memfs of `@jspm/core`, to which `builtins.rs` adds the export `vol`.
 
-import { builtin, pathOfUrl } from './node_builtin.js';
+import { builtin, misses, pathOfUrl } from './node_builtin.js';
 
 /**
  * @typedef {Record<string, any>} Module
@@ -13,6 +13,21 @@ const GENERATED = '.cluster/';
 const READING = /^(?:access|close|createReadStream|exists|[fl]?stat|open|read|readdir|readFile|readlink|realpath)(?:Sync)?$/;
 // `O_WRONLY`, `O_RDWR`, `O_CREAT` and `O_TRUNC`.
 const WRITING_FLAGS = 0o1103;
+
+const MAX_SPELLINGS = 100_000;
+
+/** @type {Map<string, string>} Relative paths by their absolute ones, which lose any `..` above the root. */
+const spellings = new Map();
+
+/** Adds a path to the shard's record, as the program has spelled it. @type {(kind: 'paths' | 'directories', path: string) => void} */
+export const lackPath = (kind, path) => misses?.lack(kind, spellings.get(path) ?? path);
+
+/** Takes note of the first argument of a function of `fs`. @param {unknown} path */
+function noteSpelling(path) {
+  if (typeof path !== 'string') return;
+  if (spellings.size >= MAX_SPELLINGS) spellings.clear();
+  spellings.set(builtin('path').resolve(path), path);
+}
 
 const jobFiles = () => /** @type {JobFiles} */ (Reflect.get(globalThis, 'files'));
 
@@ -58,13 +73,14 @@ function mountTable(polyfill, table) {
 
 /**
  * Asks the sandbox for a file. It reports a missing one, so that `cluster` can add it if it belongs to a package.
- * @type {(polyfill: Module, path: string) => void}
+ * @type {(polyfill: Module, path: string) => boolean}
  */
 export function requestFile(polyfill, path) {
   const request = Object.assign(new XMLHttpRequest(), { responseType: 'arraybuffer' });
   request.open('GET', path.split('/').map(encodeURIComponent).join('/'), false);
   request.send();
   if (request.status === 200) mount(polyfill, path, { size: request.response.byteLength, bytes: () => new Uint8Array(request.response) });
+  return request.status === 200;
 }
 
 /**
@@ -92,7 +108,10 @@ function completeListings(vol) {
     const pending = [''];
     for (const below of pending) {
       const parentPath = below === '' ? path : `${path.replace(/\/$/, '')}/${below.slice(0, -1)}`;
-      vol.getResolvedLink(builtin('path').resolve(parentPath))?.mountAll?.();
+      const absolute = builtin('path').resolve(parentPath);
+      const link = vol.getResolvedLink(absolute);
+      link?.mountAll?.();
+      if (link) lackPath('directories', absolute);
       for (const entry of list(parentPath, { ...options, withFileTypes: true })) {
         const name = below === '' ? entry.name : below + entry.name;
         found.push(options.withFileTypes ? Object.assign(entry, { parentPath, path: parentPath }) : name);
@@ -137,7 +156,11 @@ export function writableFs(polyfill) {
   for (const owner of [fs, fs.promises]) {
     for (const [name, call] of Object.entries(owner)) {
       if (typeof call !== 'function' || !/^[a-z]/.test(name)) continue;
-      owner[name] = (/** @type {unknown[]} */ ...given) => call.apply(owner, given.map((it) => (it instanceof URL ? pathOfUrl(it) : it)));
+      owner[name] = (/** @type {unknown[]} */ ...given) => {
+        const plain = given.map((it) => (it instanceof URL ? pathOfUrl(it) : it));
+        noteSpelling(plain[0]);
+        return call.apply(owner, plain);
+      };
     }
   }
   return fs;
@@ -153,7 +176,7 @@ export function readOnlyFs(polyfill) {
   for (const name of ['dev', 'tmp']) vol.root.deleteChild(vol.root.getChild(name));
   for (const [name, file] of Object.entries(jobFiles())) if (!name.startsWith(GENERATED)) mount(polyfill, name, file);
   for (const table of ['addresses.json', 'paths.json']) mountTable(polyfill, table);
-  watchMisses(polyfill, (path) => requestFile(polyfill, path));
+  watchMisses(polyfill, (path) => requestFile(polyfill, path) || lackPath('paths', path));
   const openFile = vol.openFile.bind(vol);
   vol.openFile = (/** @type {string} */ path, /** @type {number} */ flags, /** @type {unknown[]} */ ...rest) =>
     (flags & WRITING_FLAGS ? builtin('fs').createWriteStream() : openFile(path, flags, ...rest));

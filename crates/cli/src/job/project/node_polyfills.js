@@ -1,7 +1,7 @@
 // @ts-check
 // Corrections to the modules of `@jspm/core`, which behave like early versions of Node.
 
-import { builtin, workingMembers } from './node_builtin.js';
+import { builtin, misses, workingMembers } from './node_builtin.js';
 
 /** @typedef {Record<string, any>} Module */
 
@@ -66,7 +66,7 @@ const unescapeQuery = (text) => new URLSearchParams(`=${String(text).replace(/[+
 const CORRECTIONS = {
   buffer: addBase64Url,
   // The package's `exit` returns, and its variables are made up.
-  process: (process) => Object.assign(process, { env: {}, argv: [], exit: builtin('process').exit }),
+  process: (process) => Object.assign(process, { env: misses?.variables({}) ?? {}, argv: [], exit: builtin('process').exit }),
   querystring: (querystring) => Object.assign(querystring, { escape: encodeURIComponent, unescape: unescapeQuery }),
   // The package's default export is `Readable`, whose subclasses must implement `_read`.
   stream: ({ Stream }) => Stream,

@@ -2,7 +2,8 @@
 // The process of a Node script that runs as a command (`docs/dev/COMMAND_LINES.md`). The whole bundle, with this file first, is
 // evaluated again for each item, so no module keeps state. After each item, the sandbox restores the globals and the built-in objects.
 
-import { directoryAt, mount, requestFile, watchMisses } from './node_fs.js';
+import { misses } from './node_builtin.js';
+import { directoryAt, lackPath, mount, requestFile, watchMisses } from './node_fs.js';
 import { mountTree, treeOf } from './node_tree.js';
 
 /**
@@ -10,11 +11,10 @@ import { mountTree, treeOf } from './node_tree.js';
  * @typedef {import('./node_fs.js').StoredFile} StoredFile
  * @typedef {{ argv: string[], stdin?: string, files: Record<string, string | Uint8Array | StoredFile> } & Layout} CommandLine
  * @typedef {{ directories: string[], modified: Record<string, number> }} Layout
- * @typedef {{ command: Layout & Module, named: string[], tree: import('./node_tree.js').Tree }} SharedInput
+ * @typedef {{ command: Layout & Module, tree: import('./node_tree.js').Tree }} SharedInput
  */
 
 const MAX_STREAM_BYTES = 256 << 20;
-const MAX_LOOKUPS = 1000;
 // Node's exit code for a top-level `await` that nothing can settle.
 const UNSETTLED_CODE = 13;
 /** Thrown by `process.exit`, to leave the code that has called it. */
@@ -29,8 +29,8 @@ function fileOf(content) {
 /** Reads what all items of the job have. @returns {SharedInput} */
 function readSharedInput() {
   const files = Reflect.get(globalThis, 'files');
-  const [command, named, paths] = ['command', 'variables', 'paths'].map((name) => files[`.cluster/${name}.json`].json());
-  return { command, named, tree: treeOf(command.directories, Object.entries(paths).map(([path, name]) => [path, files[name]])) };
+  const [command, paths] = ['command', 'paths'].map((name) => files[`.cluster/${name}.json`].json());
+  return { command, tree: treeOf(command.directories, Object.entries(paths).map(([path, name]) => [path, files[name]])) };
 }
 
 /**
@@ -51,16 +51,10 @@ function mountFiles(polyfill, line, { command, tree }) {
   for (const path of line.directories) directoryAt(vol, path.split('/').filter(Boolean));
   const own = Object.keys(line.files);
   for (const path of own) watch(path, mount(polyfill, path, fileOf(line.files[path])));
-  /** @type {Set<string>[]} */
-  const [missed, listed] = [new Set(), new Set()];
+  /** @type {Set<string>} */
+  const missed = new Set();
   const isOfPackage = (/** @type {string} */ path) => path.startsWith('/node_modules/');
   watchMisses(polyfill, (path) => (isOfPackage(path) ? requestFile(polyfill, path) : missed.add(path)));
-  const list = vol.readdirBase;
-  vol.readdirBase = (/** @type {string} */ path, /** @type {object} */ options) => {
-    const entries = list(path, options);
-    listed.add(vol.realpathSync(path));
-    return entries;
-  };
   return () => {
     /** @type {Map<string, Module>} */
     const nodes = new Map();
@@ -75,39 +69,12 @@ function mountFiles(polyfill, line, { command, tree }) {
     }
     const written = [...nodes].filter(([path, node]) =>
       node.isFile() && unchanged.get(path) !== node && !/^\/dev\/(std|null)/.test(path) && !(isOfPackage(path) && Object.hasOwn(node, 'getSize')));
+    for (const path of missed) if (!nodes.has(path)) lackPath('paths', path);
     return {
       written: Object.fromEntries(written.map(([path, node]) => [path, new Uint8Array(node.buf ?? [])])),
       removed: own.filter((path) => !nodes.has(path)),
-      missed: [...missed].filter((path) => !nodes.has(path)).slice(0, MAX_LOOKUPS),
-      listed: [...listed].slice(0, MAX_LOOKUPS),
     };
   };
-}
-
-/**
- * Returns `process.env`. It reports a variable that the script may have read, and that only its caller has.
- * @param {Record<string, string>} given
- * @param {string[]} named The caller's variables that the script names. One that ends in `*` stands for all that begin so.
- * @param {(name: string) => void} report
- */
-function watchedVariables(given, named, report) {
-  /** @type {(pattern: string, name: string) => boolean} */
-  const matches = (pattern, name) => (pattern.endsWith('*') ? name.startsWith(pattern.slice(0, -1)) : name === pattern);
-  /** @type {(trap: 'get' | 'has' | 'getOwnPropertyDescriptor') => (all: object, name: string | symbol) => any} */
-  const watched = (trap) => (all, name) => {
-    if (typeof name === 'string' && !(name in all) && named.includes(name)) report(name);
-    return Reflect[trap](all, name);
-  };
-  return new Proxy(given, {
-    get: watched('get'),
-    has: watched('has'),
-    getOwnPropertyDescriptor: watched('getOwnPropertyDescriptor'),
-    ownKeys(all) {
-      const names = Object.keys(all);
-      named.filter((pattern) => !names.some((name) => matches(pattern, name))).forEach(report);
-      return Reflect.ownKeys(all);
-    },
-  });
 }
 
 /** @type {(owner: object, name: string, value: unknown) => void} */
@@ -225,9 +192,7 @@ export function startProcess(line, modules, kept) {
   const { polyfill, process, events, path, util } = modules;
   const { Buffer } = polyfill;
   const shared = (kept.input ??= readSharedInput());
-  const { command, named } = shared;
-  /** @type {string | undefined} */
-  let missedVariable;
+  const { command } = shared;
   const fileChanges = mountFiles(polyfill, line, shared);
   const streams = connectStreams(modules, fileOf(line.files[line.stdin ?? ''] ?? ''));
   const loop = new EventLoop();
@@ -262,7 +227,9 @@ export function startProcess(line, modules, kept) {
       fail(thrown);
     }
     const [stdout, stderr] = streams.map((chunks) => new Uint8Array(Buffer.concat(chunks)));
-    resolve({ exit: Number(process.exitCode ?? 0) & 0xff, stdout, stderr, ...fileChanges() });
+    const exit = Number(process.exitCode ?? 0) & 0xff;
+    if (!command.okExit.includes(exit)) misses?.lack('failedCommands');
+    resolve({ exit, stdout, stderr, ...fileChanges() });
   };
   /** @type {(thrown: unknown, event?: string) => void} */
   const fail = (thrown, event = 'uncaughtException') => {
@@ -273,7 +240,7 @@ export function startProcess(line, modules, kept) {
   };
   Object.assign(process, {
     argv: ['node', path.resolve(command.argv0), ...line.argv],
-    env: watchedVariables({ ...command.env }, named, (name) => (missedVariable ??= name)),
+    env: misses?.variables({ ...command.env }),
     chdir: unsupported('process.chdir'),
     exit(code = process.exitCode) {
       process.exitCode = code;
@@ -302,8 +269,6 @@ export function startProcess(line, modules, kept) {
     await loop.close();
     stopListening('error', onError);
     stopListening('unhandledrejection', onRejection);
-    if (missedVariable === undefined) return result;
-    const message = `the program read the environment variable ${missedVariable}, which devices lack. Pass it with --env NAME=VALUE`;
-    throw Object.assign(new Error(message), { name: 'DeviceDiffers' });
+    return result;
   };
 }

@@ -1,11 +1,6 @@
 //! A Node script as a program: a function that evaluates the script's whole bundle, once for each command line.
 
-use std::collections::BTreeSet;
-use std::fs;
-use std::path::Path;
-
 use super::detect;
-use crate::job::variables;
 use crate::terminal::failure::Failure;
 
 /// The first module of the bundle. `__line`, `__run` and `__kept` are those of [`as_function`].
@@ -26,21 +21,6 @@ pub(super) fn entry(path: &str, code: &str) -> Result<String, Failure> {
     Ok(code
         .replace("require.main", "      module")
         .replace("import.meta.main", "            true"))
-}
-
-/// Returns the variables of this machine that the user's own `sources` name. Their paths are relative to `root`.
-pub(super) fn named_variables(root: &Path, sources: &[String]) -> BTreeSet<String> {
-    let mut named = BTreeSet::new();
-    for source in sources.iter().filter(|it| !it.contains("node_modules/")) {
-        let code = fs::read_to_string(root.join(source)).unwrap_or_default();
-        let words = code.split(|it: char| !it.is_ascii_alphanumeric() && it != '_');
-        named.extend(
-            BTreeSet::from_iter(words)
-                .into_iter()
-                .filter_map(variables::named_by),
-        );
-    }
-    named
 }
 
 /// Returns the esbuild option for the language of a script that it reads from standard input.

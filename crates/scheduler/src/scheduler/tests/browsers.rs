@@ -140,7 +140,8 @@ fn outcome(act: Act, name: usize, shard: u64) -> Option<ShardResult> {
             failure.details.as_mut()?.error.as_mut()?.message = "MemoryError".into()
         }
         Act::FailToCompile => {
-            failure.details.as_mut()?.error.as_mut()?.stack = Some("job.js:".into())
+            failure.details.as_mut()?.error.as_mut()?.stack = Some("job.js:".into());
+            failure = failure.of_kind(shared::wire::FailureKind::Invalid);
         }
     }
     Some(failure)

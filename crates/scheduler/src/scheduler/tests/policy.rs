@@ -44,6 +44,7 @@ fn compile_error_fails_job_on_first_attempt() {
         let mut refused = ShardResult::failed(ResultStatus::Threw, 1, message.into());
         let error = refused.details.as_mut().and_then(|it| it.error.as_mut());
         error.unwrap().stack = Some("job.js:3:7".into());
+        let refused = refused.of_kind(shared::wire::FailureKind::Invalid);
         bench.step(results_of(worker, given, refused));
         let ended = JobEnd::Failed("SyntaxError in line 3, column 7: Unexpected".into());
         assert_eq!(bench.delta().end, Some(ended));

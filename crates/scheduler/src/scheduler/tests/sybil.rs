@@ -98,7 +98,7 @@ fn uncompiled() -> ShardResult {
     let mut refused = ShardResult::failed(ResultStatus::Threw, 1, "compile: SyntaxError: x".into());
     let error = refused.details.as_mut().and_then(|it| it.error.as_mut());
     error.unwrap().stack = Some("job.js:1:1".into());
-    refused
+    refused.of_kind(shared::wire::FailureKind::Invalid)
 }
 
 #[test]

@@ -129,7 +129,7 @@ fn unreducible(claim: &str, code: &str, reducer: Value, error: &str) -> [Row; 2]
     );
     let failed = with(
         state("job", "failed", "running", task),
-        json!({"error": error}),
+        json!({"error": error, "+failure": {"shard": 0, "kind": "not-numeric"}}),
     );
     [
         row(

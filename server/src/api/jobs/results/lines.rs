@@ -59,6 +59,10 @@ fn write_as(
                 text.extend_from_slice(br#","notes":"#);
                 serde_json::to_writer(&mut *text, notes).expect("strings serialise to JSON");
             }
+            if let Some(misses) = result.misses() {
+                text.extend_from_slice(br#","misses":"#);
+                serde_json::to_writer(&mut *text, misses).expect("a record serialises to JSON");
+            }
             text.push(b'}');
             return;
         }
@@ -66,6 +70,7 @@ fn write_as(
             index: Some(index.0),
             seq,
             error,
+            misses: (result.misses().filter(|it| !it.paths.is_empty()).cloned()).map(Box::new),
             ..ResultLine::default()
         },
     };

@@ -2,7 +2,8 @@
 // The job's files by address, `data:` and `blob:` URLs, and the record of missing files that a program requested.
 
 import { base64ToText, Bytes, keys, match, parse } from '../../boundary/api.js';
-import { JOB_URL, shortAddress, withoutFragment } from '../../values/addresses.js';
+import { JOB_URL, shortAddress, spelledPath, withoutFragment } from '../../values/addresses.js';
+import { lack } from '../../values/misses.js';
 import { copyCodes, excerpt } from '../../values/text.js';
 import { blobSize, textIn } from '../../values/values.js';
 import { warn } from '../console.js';
@@ -11,6 +12,8 @@ import { warn } from '../console.js';
 
 // Maps other addresses, and names that a job file cannot have, to the names of job files.
 const ADDRESSES_FILE = '.cluster/addresses.json';
+// Maps the paths that the user typed to the names of job files.
+const PATHS_FILE = '.cluster/paths.json';
 const MEDIA_TYPES = /** @type {Record<string, string>} */ ({
   cjs: 'text/javascript', css: 'text/css', csv: 'text/csv', gif: 'image/gif', html: 'text/html', jpeg: 'image/jpeg',
   jpg: 'image/jpeg', js: 'text/javascript', json: 'application/json', mjs: 'text/javascript', pdf: 'application/pdf',
@@ -86,6 +89,8 @@ function jobFileAt(address) {
     const contents = Object.create(null);
     for (let i = 0; i < jobFileList.length; i += 2) contents[jobFileList[i]] = jobFileList[i + 1];
     const aliases = Object.assign(Object.create(null), contents[ADDRESSES_FILE] && parse(textIn(contents[ADDRESSES_FILE], 0)));
+    const paths = contents[PATHS_FILE] ? parse(textIn(contents[PATHS_FILE], 0)) : {};
+    for (const path of keys(paths)) if (!(path.slice(1) in contents)) aliases[path.slice(1)] ??= paths[path];
     jobFileIndex = { contents, aliases };
   }
   const { contents, aliases } = jobFileIndex;
@@ -110,6 +115,7 @@ export function findFile(url) {
   webRequests ??= new Map();
   if (webRequests.size < MAX_REQUESTS_LISTED) webRequests.set(address, content !== undefined);
   if (content === undefined) {
+    lack('paths', spelledPath(url));
     (newlyMissing ??= Object.create(null))[address || '/'] = true;
     return undefined;
   }

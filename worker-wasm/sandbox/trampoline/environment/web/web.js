@@ -8,6 +8,7 @@ import {
   DATA_CLASSES, decodeImage, define, defineProperty, extendNavigator, freeze, G, getOwnPropertyDescriptor,
 } from '../../boundary/api.js';
 import { JOB_URL } from '../../values/addresses.js';
+import { lack } from '../../values/misses.js';
 import { connectionGlobals } from './connections.js';
 import { createObjectUrl, listRequests, revokeObjectUrl, serveFiles } from './job-files.js';
 import { IMPORTER } from './module-syntax.js';
@@ -36,6 +37,25 @@ export function takePostedInVain() {
   return hasPosted;
 }
 
+/**
+ * Returns the `process.env` of a bundle, which records the variables that it lacks.
+ * @param {Record<string, string>} given
+ */
+function watchedVariables(given) {
+  /** @type {(trap: 'get' | 'has' | 'getOwnPropertyDescriptor') => (all: object, name: string | symbol) => any} */
+  const watched = (trap) => (all, name) => {
+    if (typeof name === 'string' && !(name in all)) lack('variables', name);
+    return Reflect[trap](all, name);
+  };
+  // The home directory is only found by its name, so that a copy has just the given variables.
+  return new Proxy(Object.setPrototypeOf(given, { HOME: '/~' }), {
+    get: watched('get'),
+    has: watched('has'),
+    getOwnPropertyDescriptor: watched('getOwnPropertyDescriptor'),
+    ownKeys: (all) => (lack('variables', '*'), Reflect.ownKeys(all)),
+  });
+}
+
 /** @param {string} locale */
 function defineWebGlobals(locale) {
   // A subclass of `URL`, so that it is accepted in place of one, but read-only.
@@ -50,6 +70,8 @@ function defineWebGlobals(locale) {
   URL.createObjectURL = /** @type {any} */ (createObjectUrl);
   URL.revokeObjectURL = (url) => revokeObjectUrl(url);
   watchTraps();
+  // For the Node.js modules in a bundle (`crates/cli/src/job/project/`).
+  defineProperty(G, '__clusterMisses', { value: freeze({ lack, variables: watchedVariables }) });
 
   recordStandardGlobals({ WorkerNavigator });
 
