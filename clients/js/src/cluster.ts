@@ -9,13 +9,14 @@ import { Job, type Abortable, type AccessOptions, type JobOptions, type Reducer,
 import { checkSize, checkTimeZone } from './limits.ts';
 import { type Items, mapped } from './mapping.ts';
 import { openFile } from './platform.ts';
-import { Draft, type Files, nameOf, reducerOf } from './programs.ts';
+import { Draft, isPath, type Files, nameOf, reducerOf } from './programs.ts';
 import { bundled, isProject } from './projects.ts';
 import { RandomStreams, isSeeded } from './seeds.ts';
 import { Session } from './session.ts';
 import { account, allowsPlainHttp } from './settings.ts';
 import { type Dataset, type Reading, createDataset } from './storage.ts';
 import { encode } from './values.ts';
+import { Origin } from './verdict.ts';
 
 /** The options of `map` and `submit`. */
 export interface CallOptions extends JobOptions, Abortable {
@@ -194,6 +195,8 @@ export class Cluster {
       if (options.items !== undefined) throw new TypeError('Pass either items or grid, not both');
       options.items = await this.#idOf(await gridFile(grid), options.signal, { format: 'grid' });
     }
+    const source = isPath(program) ? { path: program } : { code: String(program) };
+    const origin = new Origin(source, Object.values(options.files ?? {}), Object.keys(options.env ?? {}));
     if (await isProject(program)) {
       const dataset = options.items === undefined ? undefined : await this.#idOf(options.items, options.signal);
       const allowed = [...this.#http.secrets.allowedNames, ...Object.keys(options.env ?? {})].join(',');
@@ -207,7 +210,7 @@ export class Cluster {
       ...(items === undefined ? {} : { items: await this.#idOf(items, signal) }),
       ...(reducer === undefined ? {} : { reducer: reducerOf(reducer) }),
     });
-    return new Job(this.#http, await submit(this.#http, submission, signal));
+    return new Job(this.#http, await submit(this.#http, submission, signal), origin);
   }
 
   async #idOf(items: NonNullable<RunOptions['items']>, signal?: AbortSignal, reading?: Reading): Promise<string> {

@@ -8,7 +8,7 @@ export class ClusterError extends Error {
   override readonly name = 'ClusterError';
   /** The HTTP status, if the server rejected a request. */
   readonly status: number | undefined;
-  /** The aggregate, if it lacks failed shards. */
+  /** The result, if it lacks failed shards or is in doubt. */
   readonly partial: unknown;
 
   constructor(message: string, options: { status?: number | undefined; cause?: unknown; partial?: unknown } = {}) {

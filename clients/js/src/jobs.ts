@@ -8,6 +8,7 @@ import type { JobCondition } from './notices.ts';
 import { type Order, type Outcome, follow, outcomeOf } from './results.ts';
 import { jsonBody, storeFile } from './storage.ts';
 import { withBytes } from './values.ts';
+import { type Origin, judge } from './verdict.ts';
 import { Backoff, sleep } from './waiting.ts';
 
 /** The reducer that combines the shards' values: an object, or a shorthand such as `sum:hits,samples`, `top:x,10` or `first`. */
@@ -120,6 +121,8 @@ export interface JobStatus {
   readonly error: string | null;
   /** If a shard's failure ended the job, the same reason for people: it begins with the program's own error. */
   readonly errorMessage?: string;
+  /** The reason why the results do not count, if the condition's `verdict` is `rejected`. */
+  readonly doubt?: string;
   /** The job's current activity, or its outcome. */
   readonly condition: JobCondition;
   /** The reason why the job is waiting, in words for people. */
@@ -188,9 +191,11 @@ export class Job<Value = unknown> {
   /** The job's id. */
   readonly id: string;
   readonly #http: Http;
+  readonly #origin: Origin | undefined;
 
-  constructor(http: Http, id: string) {
+  constructor(http: Http, id: string, origin?: Origin) {
     this.id = id;
+    this.#origin = origin;
     this.#http = http;
   }
 
@@ -202,11 +207,12 @@ export class Job<Value = unknown> {
   /**
    * Waits for the job to end. Returns the value of a single run, the reducer's aggregate, or the array of all values if
    * the job keeps them. Throws the program's first error, or a `ClusterError` if the aggregate lacks failed shards and
-   * `onShardError` is not `'skip'`.
+   * `onShardError` is not `'skip'`, or if the program has lacked one of your files or variables.
    */
   async result({ signal }: Abortable = {}): Promise<Value> {
     const state = await this.#end(signal).finally(this.#explainWaits());
-    if (state.status === 'failed') throw failure(this.id, state);
+    const doubt = await this.#doubt(state, signal);
+    if (state.status === 'failed') throw failure(this.id, state, doubt);
     const { reducer, aggregate, aggregateExact = {} } = state.result ?? {};
     for (const note of state.notes ?? []) warn(note);
     if (reducer !== undefined && reducer.type !== 'collect') {
@@ -216,21 +222,29 @@ export class Job<Value = unknown> {
         if (EXACT_INTEGER.test(digits)) (value as Record<string, unknown>)[name] = digits;
       }
       await this.#checkComplete(state, value, signal);
-      return value;
+      return this.#accepted(value, doubt);
     }
     const values: unknown[] = [];
-    for await (const { index, value, error } of this.results({ signal })) {
+    for await (const { index, value, error } of this.#results({ signal })) {
       if (error !== undefined) throw errorOf(error, this.id, index);
       values.push(value);
     }
-    return (state.executionModel === 'single' ? values[0] : values) as Value;
+    return this.#accepted((state.executionModel === 'single' ? values[0] : values) as Value, doubt);
   }
 
   /**
    * Yields the value or error of each item or shard as it arrives. Only for jobs that keep their values: those with
-   * items or the reducer `collect`, and single runs.
+   * items or the reducer `collect`, and single runs. After the last one, throws a `ClusterError` if the program has lacked
+   * one of your files or variables.
    */
   async *results<Item = Value extends readonly (infer One)[] ? One : Value>(
+    how: Abortable & { readonly order?: Order } = {},
+  ): AsyncGenerator<Outcome<Item>, void, undefined> {
+    yield* this.#results<Item>(how);
+    this.#accepted(undefined, await this.#doubt(await this.status(how), how.signal));
+  }
+
+  async *#results<Item>(
     { signal, order = 'index' }: Abortable & { readonly order?: Order } = {},
   ): AsyncGenerator<Outcome<Item>, void, undefined> {
     const rows = follow(this.#http, this.id, order, 0, signal);
@@ -272,6 +286,16 @@ export class Job<Value = unknown> {
   /** @internal Cancels a job that is no longer awaited, and gives up soon if the server does not respond. */
   async abandon(): Promise<void> {
     await this.cancel({ signal: AbortSignal.timeout(ABANDON_LIMIT_MS) }).catch(() => undefined);
+  }
+
+  /** Returns the reason why the results of an ended job do not count. */
+  async #doubt({ condition, doubt }: Partial<JobStatus>, signal?: AbortSignal): Promise<string | undefined> {
+    return condition?.verdict === 'pending' ? judge(this.#http, this.id, this.#origin, signal) : doubt;
+  }
+
+  #accepted<T>(partial: T, doubt: string | undefined): T {
+    if (doubt === undefined) return partial;
+    throw new ClusterError(`The result of job ${this.id} may be wrong, because ${doubt}`, { partial });
   }
 
   async #checkComplete({ task: { shards, onShardError } }: JobStatus, partial: Value, signal?: AbortSignal): Promise<void> {
@@ -317,7 +341,11 @@ interface Shards {
   readonly tally: { readonly errors: readonly { readonly message: string; readonly firstShard: number }[] } | null;
 }
 
-function failure(job: string, { controlState, error, errorMessage }: Pick<JobStatus, 'controlState' | 'error' | 'errorMessage'>): ClusterError {
+function failure(
+  job: string,
+  { controlState, error, errorMessage }: Pick<JobStatus, 'controlState' | 'error' | 'errorMessage'>,
+  doubt?: string,
+): ClusterError {
   if (controlState === 'cancelled') return new ClusterError(`Job ${job} was cancelled`);
-  return new ClusterError(`Job ${job} failed: ${errorMessage ?? error ?? 'the server gave no reason'}`);
+  return new ClusterError(`Job ${job} failed: ${errorMessage ?? error ?? 'the server gave no reason'}${doubt === undefined ? '' : `\nNote: ${doubt}`}`);
 }

@@ -27,8 +27,10 @@ export interface JobCondition {
   readonly loadAbandoned?: boolean;
   /** Whether the key that submitted it has been removed. */
   readonly keyRemoved?: boolean;
-  /** Once it has ended: `result`, `hit`, `no-hit`, `partly-failed`, `error` or `cancelled`. */
+  /** Once it has ended: `result`, `hit`, `no-hit`, `partly-failed`, `doubted`, `error` or `cancelled`. */
   readonly outcome?: string;
+  /** `pending` or `rejected`, if the program has lacked something and its results have not been accepted. */
+  readonly verdict?: string;
 }
 
 /** The fields of a job's status, or of its progress, that say why it waits. */

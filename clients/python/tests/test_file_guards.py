@@ -427,3 +427,9 @@ def test_writable_memmap_is_refused(state, root):
                 pool.submit(len, value).result()
         for value in np.memmap(root / "array", np.int8, "r"), np.memmap(root / "array", np.int8, "c"), writable + 1:
             pool.submit(len, value).result()
+
+
+def test_call_that_misses_more_files_than_are_recorded_is_doubted(state, root):
+    state.forged = writing(events=[(0, "full", "")])
+    with ClusterExecutor() as pool, pytest.raises(DeviceDiffers, match="more missing files than can be checked"):
+        pool.submit(abs, 1).result()

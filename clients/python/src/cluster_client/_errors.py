@@ -92,9 +92,9 @@ class CannotTravel(ClusterError, TypeError):
 
 
 class JobFailed(ClusterError):
-    """A job ended without a result, or with an aggregate that lacks failed shards."""
+    """A job ended without a result, with an aggregate that lacks failed shards, or with a result in doubt."""
 
-    #: The incomplete aggregate, if there is one.
+    #: The incomplete or doubted result, if there is one.
     partial: object = None
 
     def __str__(self) -> str:

@@ -21,6 +21,7 @@ from .._support._options import CallOptions, JobOptions
 from .._support._task import Blob
 from .._transport._job import Job
 from .._transport._storage import DataSet, UploadFailed
+from .._transport._verdict import Origin
 from ._base_executor import BaseExecutor
 from ._factory import Submitted, TaskFactory
 
@@ -173,7 +174,8 @@ class Cluster(BaseExecutor):
         except UploadFailed as failed:
             raise failed.error from None
         self._dispatcher.show_note(started.get("note"))
-        return Job(self._api, started["jobId"])
+        sent_paths = [path, *(it for it in contents.values() if not isinstance(it, bytes))]
+        return Job(self._api, started["jobId"], Origin(path, sent_paths, fields.get("env", ())))
 
     def _start_job(self, job: str) -> Any:
         return self._api.send("POST", "/api/jobs/run", job.encode(), "application/json")

@@ -33,7 +33,7 @@ const OF_RUNTIME = /^\/(lib|dev|proc|items|\.parked|data\/cluster-client|tmp\/de
 const OF_SYSTEM = /^\/(etc|sys|s?bin|run|usr\/(local\/)?(share|lib|s?bin|etc|ssl|X11\w*))(\/|$)/;
 /** Matches the paths that Windows treats specially: endings that it drops, streams and the names of devices. */
 const SPECIAL_ON_WINDOWS = /[. ](\/|$)|...:[^/>]+$|\/(con|prn|aux|nul|com\d|lpt\d)(\.[^/]*)?$/i;
-const MAX_MISSES = 1000;
+const MAX_MISSES = 50_000;
 const MAX_RETAINED_DESCRIPTORS = 256;
 
 /** @type {(directory: string, name: string) => string} */
@@ -66,6 +66,8 @@ class Trace {
   removed = new Set();
   /** @type {Map<string, string>} The kind of each access to a missing path. */
   missed = new Map();
+  /** Whether `missed` has had no room for a path. */
+  isFull = false;
   /** @type {Set<string>} Files that an earlier call has left. */
   stale = new Set();
   /** @type {Set<string>} The paths that the call has opened for appending. */
@@ -207,6 +209,7 @@ class Overlay {
     this.releaseMappings();
     /** @type {[string, string][]} */
     const events = [...trace.missed].map(([path, kind]) => [kind, path]);
+    if (trace.isFull) events.push(['full', '']);
     const outputs = [];
     for (const node of trace.written) {
       const path = FS.getPath(node);
@@ -512,9 +515,16 @@ class Overlay {
     // Listings have neither hidden files nor the short names of Windows.
     if (directory !== undefined && this.isComplete(directory) && !(this.isWindows ? /^\.|~\d/ : /^\./).test(name ?? '')) {
       if (this.listings.has(directory)) seen.add(directory);
-    } else if (missed.size < MAX_MISSES && (missed.get(path) ?? 'stat') === 'stat') {
-      missed.set(path, kind);
+    } else if ((missed.get(path) ?? 'stat') === 'stat') {
+      this.record(path, kind);
     }
+  }
+
+  /** @type {(path: string, kind: string) => void} */
+  record(path, kind) {
+    const trace = this.current();
+    if (trace.missed.size < MAX_MISSES || trace.missed.has(path)) trace.missed.set(path, kind);
+    else trace.isFull = true;
   }
 
   /** @param {FileNode} node */
@@ -531,7 +541,7 @@ class Overlay {
     if (this.imports > 0 || OF_RUNTIME.test(path)) return;
     for (const child of Object.values(node.contents)) if (child.isStale) this.see(child);
     if (!this.isComplete(path)) {
-      if (trace.missed.size < MAX_MISSES) trace.missed.set(path, 'list');
+      this.record(path, 'list');
     } else if (this.listings.has(path)) {
       trace.seen.add(path);
       trace.hasListed = true;
@@ -647,8 +657,7 @@ class Overlay {
     // Windows resolves `..` without looking at the directories.
     path = normalized(given);
     if (/\/nul$/i.test(path)) return '/dev/null';
-    const missed = this.imports === 0 && SPECIAL_ON_WINDOWS.test(path) && this.trace?.missed;
-    if (missed && missed.size < MAX_MISSES) missed.set(path, 'special');
+    if (this.imports === 0 && this.trace && SPECIAL_ON_WINDOWS.test(path)) this.record(path, 'special');
     return given.endsWith('/') ? joined(path, '') : path;
   }
 

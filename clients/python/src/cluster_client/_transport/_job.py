@@ -17,6 +17,7 @@ from .._support._options import Checks
 from ._api import ApiClient
 from ._reasons import Notes, reporting
 from ._results import Restorer, follow
+from ._verdict import UNJUDGED, Origin, judge
 
 _ENDED = ("done", "failed")
 #: A sum with a fraction stays the nearest float, as its summands were.
@@ -49,8 +50,8 @@ class LogLine:
 class Job:
     """A job on the server. It keeps running without this object, and `Cluster.job(id)` finds it again."""
 
-    def __init__(self, api: ApiClient, job: str) -> None:
-        self._api, self._notes = api, Notes()
+    def __init__(self, api: ApiClient, job: str, origin: Origin | None = None) -> None:
+        self._api, self._notes, self._origin = api, Notes(), origin
         # The job's id, as the CLI and the API show it.
         self.id = job
 
@@ -90,17 +91,36 @@ class Job:
 
         Raises the exception of the job's code, `JobFailed` or `CancelledError`; and `TimeoutError` after `timeout`
         seconds. An aggregate that lacks failed shards is a `JobFailed`, unless the job has `on_shard_error="skip"`.
+        So is the result of a program that has lacked one of your files or variables.
         """
         self.wait(timeout)
         response = self._api.get(f"/api/jobs/{self.id}")
         is_python = response.get("task", {}).get("language") == "python"
+        doubt = self._doubt(response)
         if response["status"] == "failed":
             if _status(response) == "cancelled":
                 raise CancelledError(f"The job {self.id} was cancelled")
-            raise _failure(response.get("errorMessage") or response.get("error"), is_python=is_python)
+            error = response.get("errorMessage") or response.get("error")
+            raise _failure(f"{error}\nNote: {doubt}" if doubt else error, is_python=is_python)
         value = self._value(Restorer(self._api, is_aggregate=True).value(response["result"]), is_python=is_python)
         self._check_complete(response.get("task", {}), value)
+        self._reject(doubt, value)
         return value
+
+    def _doubt(self, response: dict[str, Any]) -> str | None:
+        """Returns the reason why the results of an ended job do not count."""
+        doubt: str | None = response.get("doubt")
+        if response.get("condition", {}).get("verdict") == "pending":
+            doubt = judge(self._api, self.id, self._origin)
+            if not doubt and not self._origin:
+                self._notes.show(UNJUDGED)
+        return doubt
+
+    def _reject(self, doubt: str | None, value: object = None) -> None:
+        if doubt:
+            error = JobFailed(f"The result of job {self.id} may be wrong, because {doubt}")
+            error.partial = value
+            raise error
 
     def _check_complete(self, task: dict[str, Any], aggregate: object) -> None:
         shards = task.get("shards", {})
@@ -136,7 +156,14 @@ class Job:
                 raise OutOfTime(f"The job {self.id} has not finished: wait again, or cancel() it") from None
 
     def results(self, *, in_order: bool = True) -> Iterator[Result]:
-        """Yields the outcome of each item or shard while the job runs: by index if `in_order`, else as they end."""
+        """Yields the outcome of each item or shard while the job runs: by index if `in_order`, else as they end.
+
+        After the last one, raises `JobFailed` if the program has lacked one of your files or variables.
+        """
+        yield from self._results(in_order=in_order)
+        self._reject(self._doubt(self.details))
+
+    def _results(self, *, in_order: bool = True) -> Iterator[Result]:
         is_python = self.details.get("task", {}).get("language") == "python"
         with reporting(self._api.http, self.id, self._notes):
             for lines in follow(self._api, self.id, in_order=in_order):
@@ -178,7 +205,7 @@ class Job:
         if not isinstance(result, dict):
             return result  # An addition job's result is a plain number.
         if "results" in result and "items" in result:
-            return [_value_of(it) for it in self.results()]
+            return [_value_of(it) for it in self._results()]
         if "aggregate" not in result:
             return _returned(result, is_python=is_python)
         if result.get("reducer", {}).get("type") == "collect" and isinstance(result["aggregate"], list):

@@ -35,6 +35,7 @@ _TEXTS = {
     "stale": "found {}, which an earlier call has left on the same device, and which other devices lack. "
     "Make it in initializer=, or pass it on with outputs= and share=",
     "special": "used {}, which Windows refuses or treats specially, but devices do not. Choose an ordinary name",
+    "full": "looked for more missing files than can be checked. Divide the work among more calls",
     "cwd": "asked for the working directory, which is {} on devices. With share= or outputs= it is the same as here",
 }
 _HIDDEN = ". Hidden files have to be named themselves"
