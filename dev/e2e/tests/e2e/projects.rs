@@ -12,6 +12,11 @@ async fn npm_packages_give_the_results_of_node() -> Result<()> {
     pass("packages.test.mjs").await
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn verdicts_hold_for_every_runtime_and_reader() -> Result<()> {
+    pass("verdicts.test.mjs").await
+}
+
 mod gnu_parallel {
     #[tokio::test(flavor = "multi_thread")]
     async fn command_lines_give_the_same_output_and_files() -> anyhow::Result<()> {
