@@ -2,7 +2,7 @@
 //!
 //! The Python and JavaScript clients and the dashboard have the same rule.
 
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, ToSocketAddrs, UdpSocket};
+use std::net::{IpAddr, ToSocketAddrs};
 
 use sdk::{Host, Proxy};
 
@@ -16,22 +16,11 @@ pub(super) fn exposes_key(host: &Host) -> bool {
     }
     let found = (host.name(), host.port()).to_socket_addrs();
     let addresses = Vec::from_iter(found.into_iter().flatten());
-    let is_here = |address: IpAddr| address.is_loopback() || is_own(address);
+    let own = if_addrs::get_if_addrs().unwrap_or_default();
+    let is_here =
+        |address: IpAddr| address.is_loopback() || own.iter().any(|it| it.ip() == address);
     let stays_here = !addresses.is_empty() && addresses.iter().all(|it| is_here(it.ip()));
     !stays_here || Proxy::of_environment(host).is_some()
-}
-
-/// Whether an address is this machine's: the system then picks it as the source too. No packet is sent.
-fn is_own(address: IpAddr) -> bool {
-    let any: IpAddr = match address {
-        IpAddr::V4(_) => Ipv4Addr::UNSPECIFIED.into(),
-        IpAddr::V6(_) => Ipv6Addr::UNSPECIFIED.into(),
-    };
-    let source = UdpSocket::bind((any, 0)).and_then(|socket| {
-        socket.connect((address, 1))?;
-        socket.local_addr()
-    });
-    source.is_ok_and(|source| source.ip() == address)
 }
 
 #[cfg(test)]

@@ -31,9 +31,13 @@ def _is_here(text: str) -> bool:
 
 
 def _is_own(address: str) -> bool:
-    """Whether an address is this machine's: the system then picks it as the source too. No packet is sent."""
+    """Whether an address is this machine's. No packet is sent."""
     family = socket.AF_INET6 if ":" in address else socket.AF_INET
-    with contextlib.suppress(OSError), socket.socket(family, socket.SOCK_DGRAM) as probe:
-        probe.connect((address, 1))
-        return bool(probe.getsockname()[0] == address)
+    with contextlib.suppress(OSError):
+        with socket.socket(family, socket.SOCK_DGRAM) as probe:
+            probe.bind((address, 0))
+        # Some servers may bind any address. Only their own is also the source of what they send to it.
+        with socket.socket(family, socket.SOCK_DGRAM) as probe:
+            probe.connect((address, 1))
+            return bool(probe.getsockname()[0] == address)
     return False
