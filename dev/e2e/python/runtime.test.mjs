@@ -35,6 +35,11 @@ test('a top level that draws random numbers runs again for another seed', async 
   assert.equal(await draw(2), 0.9560342718892494);
 });
 
+test('a float seeds the same numbers as on a 64-bit machine', async () => {
+  const code = 'import random\nrandom.seed(0.1)\n[random.random(), random.Random(-1.0).random()]';
+  assert.deepEqual(await call(job(code)), [0.8062579873336703, 0.13119521545503066]);
+});
+
 test('unseeded top-level generators follow the seed only in repeatable jobs', async (t) => {
   const random = t.mock.method(Math, 'random', () => 0.5);
   const code = 'import os\nx = os.urandom(8).hex()\ndef run(): return x';

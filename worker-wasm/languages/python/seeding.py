@@ -1,10 +1,14 @@
 """The global random generators of `random` and NumPy."""
 
+import functools
+import math
 import random
 import sys
 from typing import Any
 
 NUMPY = 'numpy.random'
+#: Python hashes numbers modulo this prime on a 64-bit machine.
+_HASH_MODULUS = (1 << 61) - 1
 
 _seed = 0
 #: The generator state from a checkpoint, kept because NumPy may not be imported yet.
@@ -54,3 +58,28 @@ def has_drawn() -> bool:
         return False
     now, fresh = numpy.get_state(), numpy.RandomState(_seed % 2**32).get_state()
     return not isinstance(now, tuple) or now[2:] != fresh[2:] or bool((now[1] != fresh[1]).any())
+
+
+def _seed_of(number: float) -> int:
+    """Returns the integer with which a 64-bit machine seeds `random` for a float: its hash, without a sign."""
+    if not math.isfinite(number):
+        return hash(number) % (1 << 64)
+    numerator, denominator = abs(number).as_integer_ratio()
+    hashed = numerator * pow(denominator, -1, _HASH_MODULUS) % _HASH_MODULUS
+    if number < 0:
+        hashed = -2 if hashed == 1 else -hashed  # No hash is -1.
+    return hashed % (1 << 64)
+
+
+def _widen_float_seeds() -> None:
+    original = random.Random.seed
+
+    @functools.wraps(original)
+    def seed(self: random.Random, a: Any = None, version: int = 2) -> None:
+        original(self, _seed_of(a) if isinstance(a, float) else a, version)
+
+    random.Random.seed = seed  # type: ignore[method-assign]
+    vars(random)['seed'] = vars(random)['_inst'].seed
+
+
+_widen_float_seeds()

@@ -3,10 +3,7 @@
 from __future__ import annotations
 
 import contextlib
-import functools
 import itertools
-import math
-import random
 import re
 import sys
 from typing import Any
@@ -20,8 +17,6 @@ _ERRORS = {
     r"|invalid dims: array size",
 }
 _MAXSIZE, _islice = sys.maxsize, itertools.islice
-#: Python hashes numbers modulo this prime on a 64-bit machine.
-_HASH_MODULUS = (1 << 61) - 1
 
 # A local process has no such runtime, and needs no guard.
 #: The context of a call, which ends with an `OverflowError` if 32 bits have overflowed, even if the code has caught it.
@@ -41,32 +36,6 @@ def has_unchecked_numpy() -> bool:
     """
     applied = getattr(sys.modules.get("_cluster.numpy_hooks"), "applied", None)
     return applied is not None and not applied and "numpy" in sys.modules
-
-
-def seed_of(number: float) -> int:
-    """Returns the integer with which a 64-bit machine seeds `random` for a float: its hash, without a sign."""
-    if not math.isfinite(number):
-        return hash(number) % (1 << 64)
-    numerator, denominator = abs(number).as_integer_ratio()
-    hashed = numerator * pow(denominator, -1, _HASH_MODULUS) % _HASH_MODULUS
-    if number < 0:
-        hashed = -2 if hashed == 1 else -hashed  # No hash is -1.
-    return hashed % (1 << 64)
-
-
-def _widen_float_seeds() -> None:
-    original = random.Random.seed
-
-    @functools.wraps(original)
-    def seed(self: random.Random, a: Any = None, version: int = 2) -> None:
-        original(self, seed_of(a) if isinstance(a, float) else a, version)
-
-    random.Random.seed = seed  # type: ignore[method-assign]
-    vars(random)["seed"] = vars(random)["_inst"].seed
-
-
-if sys.hash_info.modulus != _HASH_MODULUS:
-    _widen_float_seeds()
 
 
 def islice(iterable: Any, *bounds: Any) -> Any:
