@@ -153,10 +153,9 @@ impl Questions {
                 return self.ask(PathBase::Input, rest);
             }
             // The job's own files are there.
+            ["data", "*"] => {}
             ["data", ref rest @ ..] if is_wasm || (is_absolute && language == Language::Python) => {
-                if rest != ["*"] {
-                    self.ask(PathBase::Work, rest);
-                }
+                self.ask(PathBase::Work, rest);
             }
             _ => {}
         }

@@ -142,7 +142,7 @@ fn other_major_version_of_a_used_package_is_refused() {
 
 #[test]
 fn r_program_is_refused_with_its_recipe() {
-    let (server, directory) = (summing(""), tempfile::tempdir().unwrap());
+    let (server, directory) = (summing(), tempfile::tempdir().unwrap());
     fs::write(directory.path().join("boot.R"), "x <- c(1, 2)").unwrap();
     for line in [
         "run boot.R",
@@ -160,7 +160,7 @@ fn r_program_is_refused_with_its_recipe() {
 
 #[test]
 fn seeded_generator_at_the_top_of_a_module_may_run_only_once() {
-    let (server, directory) = (summing(""), tempfile::tempdir().unwrap());
+    let (server, directory) = (summing(), tempfile::tempdir().unwrap());
     let code = "const rng = mulberry32(42);\nexport default () => rng();\n";
     fs::write(directory.path().join("f.js"), code).unwrap();
     let run = |line: &str| cluster(&server, directory.path(), &Vec::from_iter(line.split(' ')));
