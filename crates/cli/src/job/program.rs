@@ -255,17 +255,20 @@ impl Program {
         if args.script_directory.is_none() {
             self.origin.add_program_directory(Path::new(path));
         }
+        let mut own_code = code.clone();
         let code = self.bundled(path, code)?;
         self.loads_files =
             !is_python && (self.project.is_some() || super::project::loads_files(&code));
         for source in self.project.iter().flat_map(|it| &it.own_sources) {
             self.origin.add_sent(source);
-            (self.origin).add_code(&fs::read_to_string(source).unwrap_or_default());
+            let text = fs::read_to_string(source).unwrap_or_default();
+            self.origin.add_code(&text);
+            own_code.extend(["\n", &text]);
         }
         // Python's runtime checks its own arguments. Code that a program loads on the device may read any.
         let may_load_code = self.loads_files && !args.file.is_empty();
         if !is_python && !may_load_code {
-            unread_args::check(&code, &args.arg)?;
+            unread_args::check(&own_code, &args.arg)?;
         }
         if code.len() > MAX_INLINE_BYTES {
             // The text is UTF-8 by now, so the server must not apply its `coding:` line again.
