@@ -209,6 +209,12 @@ fn cpythons_own_tests_have_the_same_outcomes() -> Result<()> {
     let passed = expected.iter().filter(|it| it.starts_with("passed "));
     assert!(passed.count() > expected.len() / 2);
     assert_eq!(expected, outcomes("interpreter.wasm", "")?);
-    assert_eq!(expected, outcomes("interpreter.wasm", "compiled")?);
+    // Compiled code does not advance the counters with which CPython specialises its instructions.
+    let comparable = |mut lines: Vec<String>| {
+        lines.retain(|it| !it.contains("test_opcache.TestSpecializer."));
+        lines
+    };
+    let compiled = outcomes("interpreter.wasm", "compiled")?;
+    assert_eq!(comparable(expected), comparable(compiled));
     Ok(())
 }
