@@ -9,7 +9,8 @@ export default {
   },
   "references": [
     "_(?:file|filename|path|dir|url|uri|endpoint|id|ids|name|type|user|username|sock|hash|digest|sha\\d*|prefix|pattern|regex|re|label|field|header|env|var|chars|format|str)$",
-    "(?:^|_)(?:hashed|public|pub|publishable|cache|sort|primary|foreign|partition|row|idempotency|object|storage|inchi|page|next|continuation)_(?:key|token|password)"
+    "(?:^|_)(?:hashed|public|pub|publishable|cache|sort|primary|foreign|partition|row|idempotency|object|inchi|page|next|continuation)_(?:key|token)",
+    "(?:^|_)hashed_password"
   ],
   "names": [
     {
@@ -59,7 +60,7 @@ export default {
   "placeholders": [
     "^[ ,\\\\]|^[;:.)\\]}+({%-][^0-9]*$|^[)\\]}][,;.:)]|^\\+.*\\+$|^<.*>$|^\\[.*\\]$",
     "^(?:~|\\.\\.?)?/[a-z_.-]+(?:/|$)|^[a-z]:[\\\\/]",
-    "^\\$[a-z_{(]+[)}]?$|\\$[{(]|\\{\\w*\\}|\\{\\{|%\\(|%s|\\.\\.\\.|\\*\\*\\*|xxxx|[\\x00-\\x1f\\x7f]",
+    "^\\$[a-z_{(]+[)}]?$|^\\$[{(]|\\$\\{\\w+[:}]|\\$\\(\\w+[ )]|\\{\\w*\\}|\\{\\{|%\\(\\w+\\)s|^.{0,24}%s.{0,12}$|\\.\\.\\.|\\*\\*\\*|xxxx|[\\x00-\\x1f\\x7f]",
     "^(?:your|my|the|some|insert|enter|put|replace)[ _-]|^your|[ _-]here$|example|placeholder|change_?-?(?:me|it)|redacted|dummy",
     "^(?:[a-z]+[ _.-]|my|new|old|test)?(?:pass|passw(?:or)?[dt]|passphrase|secret|token|key)s?$",
     "^[a-z_. ]*[_. ](?:pass|secret|token|key|pwd)[a-z_. ]*$|^(?:pass|secret|token|key)[a-z]*[_. ][a-z_. ]*$",
@@ -72,7 +73,7 @@ export default {
   ],
   "code": [
     "^[\\w.:!&*$]*(?:\\(.*\\)|\\[.*\\]|<.*>)[?)]*$|^[\\w.]+[(\\[][\\w.]*$|[,;:{(\\[\\\\]$|^[&*!`$@][\\w.`]+$",
-    "^[A-Za-z_]\\w*(?:\\??\\.[A-Za-z_]\\w*)+\\)*$",
+    "^(?:[a-z_][a-z0-9_]{0,40}|[A-Z_][A-Z0-9_]{0,40}|[A-Za-z_]{1,40}\\d?)(?:\\??\\.(?:[a-z_][a-z0-9_]{0,40}|[A-Z_][A-Z0-9_]{0,40}|[A-Za-z_]{1,40}\\d?))+\\)*$",
     "^(?:[A-Za-z]{0,16}_)+[A-Za-z]{0,16}\\d?\\)*$|^[a-z]+(?:[A-Z][a-z]+)+\\d?\\)*$|^(?:password|secret|token|key|value)\\d\\)*$"
   ],
   "literals": {
@@ -99,7 +100,14 @@ export default {
     {
       "about": "getenv(\"PASSWORD\", \"…\"), which may also be a list of names",
       "before": "[(\\[][\"']$",
-      "separator": "[\"'], *",
+      "separator": "[\"'], *(?:default *= *)?",
+      "literal": "quoted",
+      "value": "mixed"
+    },
+    {
+      "about": "process.env.PASSWORD || \"…\" and getenv(\"PASSWORD\") or \"…\"",
+      "before": "[.\"']$",
+      "separator": "(?:[\"'][)\\]])? *(?:\\|\\||\\?\\?|or) *",
       "literal": "quoted",
       "value": "mixed"
     },

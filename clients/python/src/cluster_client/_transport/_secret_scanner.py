@@ -44,7 +44,7 @@ class _Rules:
 
     def __init__(self) -> None:
         # Matching the rest of the name and its end here saves a step in Python for each word in prose.
-        ending = rb"""[\w-]{0,64}(?=["'\\=:>\x94]|[ \t]+(?:[=:<]|[^\s0-9]{0,64}[0-9]))"""
+        ending = rb"""[\w-]{0,64}(?=["'\\=:>|?\x94]|[ \t]+(?:[=:<|?]|[^\s0-9]{0,64}[0-9]))"""
         self.words = [re.compile(re.escape(it.encode()) + ending) for it in PATTERNS["words"]]
         self.references = any_of(PATTERNS["references"])
         self.values = {kind: any_of(it) for kind, it in PATTERNS["values"].items()}
