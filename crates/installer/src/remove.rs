@@ -73,7 +73,7 @@ pub(crate) fn uninstall(
     }
     if !with_data {
         report.note("data", format!(
-            "jobs and secrets are still in {0}, and a new installation there will reuse them; --uninstall --delete-data deletes them",
+            "jobs and secrets are still in {0}, and a new installation there will reuse them; `rm -r {0}` deletes them",
             app_dir.display()
         ));
     } else if !changes.is_dry() {
