@@ -188,7 +188,7 @@ impl AppParts {
     /// Whether the links for this request's sender lead to the listener's self-signed certificate if they are https. A
     /// proxy has a certificate of its own, or none.
     pub(crate) fn is_self_signed_for(&self, headers: &HeaderMap, caller: Caller) -> bool {
-        let is_proxied = caller.is_proxied || proxy::is_forwarded(headers);
+        let is_proxied = caller.is_proxied || !proxy::forwarding_headers(headers).is_empty();
         self.fingerprint.is_some() && self.public_url().is_none() && !is_proxied
     }
 
