@@ -60,6 +60,8 @@ test('a shard fails if other slots would draw its numbers too', async () => {
   for (const [top, body, expected, options] of [
     ['rng = random.Random(42)', draw, fails],
     ['rng = random.Random(); rng.seed(42)', draw, fails],
+    ['rng = random.Random()\ndef set_seed(seed): rng.seed(seed)\nset_seed(42)', draw, fails],
+    ['rng = random.Random(42)\ndef set_seed(seed): rng.seed(seed)', `set_seed(item); ${draw}`, passes],
     ['rng = random.Random(random.random())', draw, fails],
     ['rng = random.Random(os.getpid())', draw, fails],
     ['', 'return shared.rng.random()', fails],

@@ -12,7 +12,7 @@ import os
 import random
 import re
 import sys
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from typing import Any, NamedTuple
 
 from . import imports
@@ -149,10 +149,10 @@ class Generators:
 
     @functools.cached_property
     def _reseeded(self) -> set[str]:
-        """The names through which a function of the program seeds a generator."""
+        """The names through which a shard may seed a generator."""
         modules = (sys.modules[name] for name in {'job', *imports.own_modules} & sys.modules.keys())
         names = set()
-        for node in (it for module in modules for it in _nodes_in_functions(module)):
+        for node in _nodes_reached_from(getattr(self._function, '__name__', ''), modules):
             match node:
                 case ast.Call(ast.Attribute(owner, method)) if _SEEDS.search(method):
                     names.update(ast.unparse(owner).replace('[', '.').split('.'))
@@ -161,8 +161,18 @@ class Generators:
         return names
 
 
-def _nodes_in_functions(module: Any) -> Iterator[ast.AST]:
-    with contextlib.suppress(AttributeError, SyntaxError):
-        for function in ast.walk(ast.parse(''.join(linecache.getlines(module.__file__)))):
-            if isinstance(function, ast.FunctionDef):
-                yield from ast.walk(function)
+def _nodes_reached_from(entry: str, modules: Iterable[Any]) -> Iterator[ast.AST]:
+    """Yields the code of the function `entry`, and of each function or class that it names, directly or not."""
+    definitions: dict[str, list[ast.AST]] = {}
+    for module in modules:
+        with contextlib.suppress(AttributeError, SyntaxError):
+            for node in ast.walk(ast.parse(''.join(linecache.getlines(module.__file__)))):
+                if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef | ast.ClassDef):
+                    definitions.setdefault(node.name, []).append(node)
+    pending = definitions.pop(entry, []) + definitions.pop('__call__', [])
+    while pending:
+        for node in ast.walk(pending.pop()):
+            yield node
+            match node:
+                case ast.Name(name) | ast.Attribute(_, name):
+                    pending += definitions.pop(name, [])
