@@ -207,9 +207,13 @@ fn finished(
         ));
         (state, _) = job_status::until_ended(client, job, "items")?;
     }
-    Ok(match state.status == JobStatus::Failed {
-        true => Err("the job of the last run failed or was cancelled"),
-        false => Ok(state),
+    Ok(if state.status == JobStatus::Failed {
+        Err("the job of the last run failed or was cancelled")
+    } else if state.doubt.is_some() {
+        // A job inherits the whole record of those whose results it reuses, and so would be rejected too.
+        Err("the results of the last run were in doubt")
+    } else {
+        Ok(state)
     })
 }
 
