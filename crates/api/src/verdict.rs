@@ -12,8 +12,8 @@ use shared::wire::{MAX_PATTERN_DEPTH, Misses};
 /// The directories in the root that belong to the system. Libraries probe them, and any other machine has its own.
 const SYSTEM_DIRECTORIES: &str =
     "Applications Library System Windows bin boot dev etc lib lib64 nix proc sbin snap sys usr";
-/// A lookup below these connects to the machine that the path names.
-const NETWORK_DIRECTORIES: [&str; 3] = ["afs", "net", "Network"];
+/// A lookup below these can connect to the machine that the path names. The last two have links to the others.
+const NETWORK_DIRECTORIES: [&str; 5] = ["afs", "net", "network", "proc", "system"];
 /// The content of these directories follows from other files.
 const DERIVED_DIRECTORIES: [&str; 4] = ["__pycache__", ".cache", ".cluster", "node_modules"];
 /// The variables that describe a machine, a login, a terminal or a toolchain, instead of configuring a computation.
@@ -24,7 +24,8 @@ const MACHINE_VARIABLES: &str = "_ PWD OLDPWD SHELL SHLVL PS1 TERM* COLOR* COLUM
     PROGRAMFILES* SYSTEMROOT SYSTEMDRIVE WINDIR COMSPEC PATH PATHEXT LD_* DYLD_* TMPDIR TEMP TMP TZ LANG LANGUAGE LC_* \
     PYTHON* _PYTHON* VIRTUAL_ENV CONDA_* SETUPTOOLS_* NODE NODE_* NPM_* CARGO* RUST* GOROOT GOPATH GODEBUG GOMAXPROCS \
     *_PROXY SSL_CERT_* *_CA_BUNDLE *_CACHE_DIR *_NUM_THREADS *_MAX_THREADS OMP_* KMP_* MKL_* OPENBLAS_* LOKY_* JOBLIB_* \
-    NUMBER_OF_PROCESSORS PROCESSOR_* *_VISIBLE_DEVICES COVERAGE_*";
+    NUMBER_OF_PROCESSORS PROCESSOR_* *_VISIBLE_DEVICES COVERAGE_* PUBLIC PROMPT SESSIONNAME USERDOMAIN* LESS* \
+    LS_COLORS LSCOLORS ZSH*";
 
 /// The state of a verdict that stands between a job's results and their reader.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -186,7 +187,7 @@ impl Questions {
             return;
         };
         let may_be_in_root = from == PathBase::Root || top > 0;
-        if may_be_in_root && NETWORK_DIRECTORIES.contains(&names[top]) {
+        if may_be_in_root && NETWORK_DIRECTORIES.contains(&&*names[top].to_lowercase()) {
             return;
         }
         // No honest record makes the submitter search a whole disk, or every directory of the root.
@@ -277,6 +278,8 @@ mod tests {
         for (path, expected) in [
             (r"\\host\share", "Root:host/share Above:host/share"),
             ("../../../net/host/a", ""),
+            ("../../../NET/host/a", ""),
+            ("../../../proc/self/root/net/host/a", ""),
             ("/a/../net/host", "Above:net/host"),
             ("../../*/host/a", "full"),
             ("*/*/*/*/*/a", "full"),
