@@ -125,7 +125,7 @@ const RARE_VARIATIONS: &[&str] = &[
     "e2e::scripts::slow_shards_that_were_batched_as_fast_ones_are_assigned_again",
     "e2e::sessions::leaking_python_executor_is_replaced",
     "e2e::timeline::large_fleet_renders_only_nearby_devices_and_the_blamed_one_first",
-    "e2e::up::https::headless_machine_joins_only_if_it_accepts_the_certificate",
+    "e2e::up::https::headless_machine_joins_only_with_the_fingerprint_or_if_it_accepts_any_certificate",
     "e2e::up::https::root::room_view_explains_the_warning",
     "e2e::up::https::scientific",
     "e2e::up::tunnel::a_tunnel_that_reconnects_keeps_its_address",
