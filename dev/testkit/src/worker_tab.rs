@@ -34,8 +34,8 @@ impl WorkerTab {
 
     /// Keeps this page working when another tab of its profile starts, as a suspended page does not notice that either.
     pub async fn overlook_other_tabs(&self) -> Result<()> {
-        let script = "{ const { getItem } = Storage.prototype; \
-            Storage.prototype.getItem = function (key) { return key === 'cluster_working_page' ? null : getItem.call(this, key) } } 0";
+        let script = "(({ getItem }) => { Storage.prototype.getItem = function (key) { \
+            return key === 'cluster_working_page' ? null : getItem.call(this, key) } })(Storage.prototype)";
         self.page.evaluate(script).await.map(drop)
     }
 
