@@ -20,7 +20,7 @@ COLLIDING = next(it for it in range(MANY, 2 * MANY) if 0 <= hash(range(it)) < sy
 def package_of(tag):
     prefix = tag.partition(".")[0]
     names = {"np": "numpy", "pd": "pandas", "mp": "mpmath"}
-    return prefix if prefix in ("scipy", "PIL", "lmfit", "pint") else names.get(prefix)
+    return prefix if prefix in ("scipy", "PIL", "lmfit", "pint", "sympy") else names.get(prefix)
 
 
 @functools.cache
@@ -278,6 +278,23 @@ class Generator:
         def unit():
             return [pick("meter", "kilometer", "9**9**9", "nothing"), pick(1, 1, number())]
 
+        def expression(levels=2):
+            if levels == 0 or rng.random() < 0.4:
+                symbol = ["Symbol", pick("x", "x", "exit()"), {}]
+                return pick(symbol, ["Rational", f"{pick(2, MANY, 1 << 4000):x}", "1"], ["Float", "1", number(), 53])
+            name, count = pick(("Add", 2), ("Mul", 2), ("Pow", 2), ("factorial", 1), ("exp", 1))
+            return [name, *(expression(levels - 1) for _ in range(count))]
+
+        def matrix():
+            return ["MutableDenseMatrix", *pick([1, 1, ["sympy.expression", expression(0)]], [number(), 0])]
+
+        def series():
+            return [column(size := pick(0, 2)), index(size), one(), attributes()]
+
+        def plain_series():
+            """Few series with random parts are valid."""
+            return [column(2), ["pd.RangeIndex", ["range", 0, 2, 1], None], None, ["dict"]]
+
         def frame():
             size = pick(0, 1)
             return [[column(0)][:size], index(0), index(size), attributes()]
@@ -318,6 +335,8 @@ class Generator:
             "lmfit.Parameters": lambda: [["lmfit.Parameter", *parameter()]],
             "pint.Unit": unit,
             "pint.Quantity": lambda: [pick(1.5, one()), ["pint.Unit", *unit()]],
+            "sympy.expression": lambda: [expression()],
+            "sympy.Matrix": matrix,
             "pd.dtype": lambda: [column()],
             "scipy.PPoly": piecewise,
             **dict.fromkeys(["list", "tuple", "userlist"], some),
@@ -364,7 +383,7 @@ class Generator:
             "pd.RangeIndex": lambda: [["range", 0, number(), 1], one()],
             "pd.MultiIndex": lambda: [[column(2)], [integers([0, 1])], pick(["list", one()], one())],
             "pd.Index": lambda: [pick(column(), instants([2])), one(), pick(None, frequency())],
-            "pd.Series": lambda: [column(size := pick(0, 2)), index(size), one(), attributes()],
+            "pd.Series": lambda: pick(series, plain_series)(),
             "pd.DataFrame": lambda: pick(frame, plain_frame)(),
             "pd.Categorical": lambda: [column(), integers([-1]), False],
             "pd.zoned": lambda: [instants([2]), zone()],

@@ -16,7 +16,8 @@ def module(name):
         package.submodule_search_locations.append(str(SOURCES))
         sys.modules["_cluster"] = importlib.util.module_from_spec(package)
         # These patch numpy's WebAssembly build.
-        sys.modules["_cluster.numpy_hooks"] = types.SimpleNamespace(install=lambda _module: None)
+        hooks = dict.fromkeys(["install", "hook_extension"], lambda _module: None)
+        sys.modules["_cluster.numpy_hooks"] = types.SimpleNamespace(**hooks)
         sys.modules["_cluster.wide_libraries"] = types.SimpleNamespace(switch=lambda _name, _module: None)
     return importlib.import_module(f"_cluster.{name}")
 

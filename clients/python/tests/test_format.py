@@ -53,7 +53,7 @@ def skip_without_packages(vector):
     if not HAS_SCIENCE and re.search(r'"(np|pd|scipy)\.', vector["head"]):
         pytest.skip("needs numpy, pandas and scipy")
     libraries = ('"mp.', "mpmath", "mpmath"), ('"PIL.', "Image", "PIL.Image")
-    for tag, name, module in (*libraries, *((f'"{it}.', it, it) for it in ("lmfit", "pint"))):
+    for tag, name, module in (*libraries, *((f'"{it}.', it, it) for it in ("lmfit", "pint", "sympy"))):
         if tag in vector["head"]:
             NAMES[name] = pytest.importorskip(module)
 
