@@ -18,7 +18,8 @@ from cluster_client._packing._calls._start import Inherited, OwnStart, Start
 from cluster_client._packing._pickling._program import packed
 from cluster_client._packing._pickling._statements import Statements
 
-METHODS = multiprocessing.get_all_start_methods()
+# Importing joblib adds loky's methods, with which a standard pool cannot run the functions of a script.
+METHODS = [it for it in multiprocessing.get_all_start_methods() if not it.startswith("loky")]
 EACH_POOL = f"""
     def in_each_pool(function):
         import joblib
