@@ -14,6 +14,8 @@ from .generators import GeneratorError, Generators
 from .job import Job, ShardHost, load_format
 from .parameters import ArgumentError, Inputs
 
+seeding.widen_float_seeds()
+
 
 class Host(ShardHost, Protocol):
     """The functions that `runtime.js` provides."""

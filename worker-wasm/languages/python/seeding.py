@@ -71,7 +71,8 @@ def _seed_of(number: float) -> int:
     return hashed % (1 << 64)
 
 
-def _widen_float_seeds() -> None:
+def widen_float_seeds() -> None:
+    """Makes a float seed `random` as on a 64-bit machine. Call it once."""
     original = random.Random.seed
 
     @functools.wraps(original)
@@ -80,6 +81,3 @@ def _widen_float_seeds() -> None:
 
     random.Random.seed = seed  # type: ignore[method-assign]
     vars(random)['seed'] = vars(random)['_inst'].seed
-
-
-_widen_float_seeds()
