@@ -176,7 +176,7 @@ def test_missing_or_changed_output_is_restored(real_project):
 
 def test_results_are_recomputed_after_a_package_version_changes(project, state):
     outcomes = []
-    for version in ("0.1", "0.1", "0.2"):
+    for version in ("2.0", "2.0", "2.1"):
         state.packages = [{"name": "numpy", "version": version, "imports": ["numpy"]}]
         outcomes.append(run(project, draws([1]), "--resume", "--packages", "numpy")[1].splitlines()[-1])
     assert outcomes[1] == "Reused 1 of 1 call" and outcomes[2].endswith("a package has changed")
