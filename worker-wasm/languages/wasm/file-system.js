@@ -232,7 +232,7 @@ class MemoryFileSystem {
       }
       if (name.length > MAX_NAME_LENGTH) throw Errno.NAMETOOLONG;
       const node = parent.entries.get(name) ?? this.#unlisted(parent, name);
-      if (node === undefined) this.lookups?.miss(parent, [name, ...[...pending].reverse()].join('/'), climbs);
+      if (node === undefined) this.lookups?.miss(parent, pending.concat(name).reverse().join('/'), climbs);
       const isLast = pending.length === 0;
       if (node instanceof Symlink && (follow || !isLast)) {
         if (++hops > MAX_SYMLINK_HOPS) throw Errno.LOOP;

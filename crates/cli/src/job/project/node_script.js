@@ -238,9 +238,10 @@ export function startProcess(line, modules, kept) {
     process.exitCode = 1;
     end();
   };
+  const variables = { ...command.env };
   Object.assign(process, {
     argv: ['node', path.resolve(command.argv0), ...line.argv],
-    env: misses?.variables({ ...command.env }),
+    env: misses?.variables(variables),
     chdir: unsupported('process.chdir'),
     exit(code = process.exitCode) {
       process.exitCode = code;
