@@ -223,22 +223,20 @@ impl EffectRunner {
 
     /// Closes the connection of a draining session that has nothing left to do.
     fn drained(&self, session: WorkerSessionId) {
-        let outbox = self.sessions.outbox(session).cloned();
-        let finish = |reason| {
-            if let Some(outbox) = outbox {
-                outbox.finish(reason);
-            }
-        };
+        let outbox = self.sessions.outbox(session);
         if self.sessions.is_leaving() {
             // The session continues on another node.
-            return finish(ByeReason::ShuttingDown);
+            if let Some(outbox) = outbox {
+                outbox.finish(ByeReason::ShuttingDown);
+            }
+            return;
         }
-        // The worker hears of the end only when a restart can no longer undo it.
         let stored = self.parts.admin_actions.drained(session);
-        tokio::spawn(async move {
-            stored.await;
-            finish(session_ended());
-        });
+        match outbox {
+            // The worker hears of the end only when a restart can no longer undo it.
+            Some(outbox) => outbox.finish_after(stored, session_ended()),
+            None => drop(tokio::spawn(stored)),
+        }
     }
 
     async fn welcome(&mut self, session: WorkerSessionId, unknown: Vec<Nonce>) {

@@ -82,6 +82,25 @@ impl Outbox {
         }
     }
 
+    /// As [`Self::finish`], but the worker hears of it only after `ready`. Dismissals are ignored from now on.
+    pub(crate) fn finish_after(
+        &self,
+        ready: impl Future<Output = ()> + Send + 'static,
+        reason: ByeReason,
+    ) {
+        let place = self.frames.clone().try_reserve_owned().ok();
+        match place {
+            Some(_) => self.shared.is_finished.store(true, Ordering::Relaxed),
+            None => self.dismiss(ByeReason::TooSlow),
+        }
+        tokio::spawn(async move {
+            ready.await;
+            if let Some(place) = place {
+                place.send(Waiting::Bye(reason));
+            }
+        });
+    }
+
     /// Closes the connection with this reason; only the first reason counts.
     pub(crate) fn dismiss(&self, reason: ByeReason) {
         let is_finished = self.shared.is_finished.load(Ordering::Relaxed);
