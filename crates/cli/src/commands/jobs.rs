@@ -162,11 +162,10 @@ fn failures_cell(shards: Option<u64>, threw: bool) -> String {
 
 /// Returns what the other cells leave out. Programs read the list, so its second column keeps the words of the API.
 fn condition_cell(condition: JobCondition) -> String {
-    let of_search = condition
-        .outcome
-        .filter(|it| matches!(it, JobOutcome::Hit | JobOutcome::NoHit));
-    let found = of_search.and_then(JobOutcome::word).map(str::to_owned);
-    Vec::from_iter(found.into_iter().chain(condition.remarks())).join("; ")
+    let telling = [JobOutcome::Hit, JobOutcome::NoHit, JobOutcome::Doubted];
+    let outcome = condition.outcome.filter(|it| telling.contains(it));
+    let word = outcome.and_then(JobOutcome::word).map(str::to_owned);
+    Vec::from_iter(word.into_iter().chain(condition.remarks())).join("; ")
 }
 
 fn since_cell(created_at: Option<IsoTime>) -> String {
