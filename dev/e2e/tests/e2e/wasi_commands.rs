@@ -66,31 +66,34 @@ async fn commands_get_their_inputs_and_return_their_outputs() -> Result<()> {
     let flags = "--ok-exit 10,20 --env A=b --stdin item -- --name -1 {id}";
     assert_eq!(
         outcome(r#"{"id":9007199254740993}"#, flags).await?,
-        text("job.wasm\0--name\0-1\x009007199254740993\0A=b\0{\"id\":9007199254740993}")
+        text("job.wasm\0--name\0-1\x009007199254740993\0HOME=/~\0A=b\0{\"id\":9007199254740993}")
     );
     assert_eq!(
         outcome("1", "--ok-exit 10 --argv0 gunzip --").await?,
-        text("gunzip\0")
+        text("gunzip\0HOME=/~\0")
     );
     assert_eq!(
         outcome(r#"{"$bytes":"/w=="}"#, "--ok-exit 10 --stdin item").await?,
-        r#"{"$bytes":"am9iLndhc20A/w=="}"#
+        r#"{"$bytes":"am9iLndhc20ASE9NRT0vfgD/"}"#
     );
     let failed = outcome("1", "--").await?;
-    assert_eq!(failed, "ExitCode 0:0 10: job.wasm\0\n(command: job.wasm)");
+    assert_eq!(
+        failed,
+        "ExitCode 0:0 10: job.wasm\0HOME=/~\0\n(command: job.wasm)"
+    );
     let json_mode = outcome("9007199254740993", "--ok-exit 10").await?;
     assert!(json_mode.contains("item=9007199254740993"), "{json_mode}");
 
     build(FILE, "")?;
     assert_eq!(
         outcome("1", "-- {out}").await?,
-        r#"{"$bytes":"am9iLndhc20AL3RtcC9vdXQA"}"#
+        r#"{"$bytes":"am9iLndhc20AL3RtcC9vdXQASE9NRT0vfgA="}"#
     );
     let path = program.to_str().context("UTF-8")?;
     let run = ["run", path, "--try", "--collect", "tmp/*", "--json", "--"];
     let ran = cluster(&net.server, &run).await?;
-    let files = json!({"$files": {"tmp/out": {"$bytes": "am9iLndhc20A"}}});
-    let tried = r#"{"$files":{"tmp/out":"9 bytes"}}"#;
+    let files = json!({"$files": {"tmp/out": {"$bytes": "am9iLndhc20ASE9NRT0vfgA="}}});
+    let tried = r#"{"$files":{"tmp/out":"17 bytes"}}"#;
     assert!(ran.stderr.contains(tried), "{}", ran.stderr);
     let state: Value = serde_json::from_str(&ran.stdout)?;
     assert_eq!(state["result"]["returnValue"], files);
@@ -142,7 +145,7 @@ async fn sample_sheets_and_large_libraries_reach_programs() -> Result<()> {
         format!("map echo.wasm {sheet} --stdin item --output out --output-name {{sample}}.txt");
     let stderr = run(&format!("{map} -- {{sample}} {{units}}")).await?;
     let result = fs::read_to_string(root.join("out/007.txt")).context(stderr)?;
-    assert_eq!(result, "job.wasm\x00007\x001\0<7>");
+    assert_eq!(result, "job.wasm\x00007\x001\0HOME=/~\0<7>");
     let stderr = run(&format!("{map} --ok-exit 1 --")).await?;
     assert!(stderr.contains("(command: echo.wasm)"), "{stderr}");
     assert!(
