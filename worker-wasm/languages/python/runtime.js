@@ -317,7 +317,8 @@ function createRuntime(boot, variant, host) {
           }
           const answer = command?.run(item ?? '') ?? interpreter.run(item, index, units, offset);
           isLoaded = taskLimit?.count() !== true;
-          current = interpreter;
+          // A program keeps its globals, and so may have left no room for the next one. A command is rolled back.
+          if (command !== undefined || !answer.startsWith('["MemoryError', 1)) current = interpreter;
           return answer;
         } catch (error) {
           throw withCause(error);
