@@ -148,7 +148,8 @@ class Download {
       timer = setTimeout(() => control.abort(), DOWNLOAD_STALL_MS);
     };
     try {
-      const cache = this.received > 0 ? 'no-store' : this.cache;
+      // The HTTP cache may supply the start of an interrupted download, which would be charged like traffic.
+      const cache = this.received > 0 || isLimited ? 'no-store' : this.cache;
       const response = await fetch(this.url, { headers, cache, signal: control.signal });
       if (response.status === 204) return 'empty';
       if (!response.ok) return response.status < 500 && response.status !== 429 ? 'denied' : 'broken';
