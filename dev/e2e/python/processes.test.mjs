@@ -6,6 +6,9 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import process from 'node:process';
 import { test } from 'node:test';
+import { setTimeout } from 'node:timers/promises';
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
 import { commandJob, loadCommand } from './commands.mjs';
 import { job, nativePython, newDevice, startExecutor, startOn, wheel, wheels } from './executor.mjs';
 import { leftoverScript, PYTHON } from './leftovers.mjs';
@@ -265,6 +268,11 @@ test('a device without the memory for an image runs one item, and asks for anoth
   assert.equal(started.runtime.isSpent(), false);
   assert.deepEqual(run().written, { '/work/out': 'text' });
   assert.equal(started.runtime.isSpent(), true);
+
+  // Pyodide's finalisers must not call into the interpreter, which has ended. The runner would report their exception.
+  setFlagsFromString('--expose-gc');
+  runInNewContext('gc')();
+  await setTimeout(10);
 });
 
 test('an interpreter with a task limit starts again after that many shards, of whichever jobs', async () => {

@@ -61,8 +61,10 @@ export const SNAPSHOT_HOOKS = [
   ],
 ];
 
-/** The same, for `linker-journal.js` and `mapped-files.js`. */
+/** The same, for `command.js`, `linker-journal.js` and `mapped-files.js`. */
 export const PROCESS_HOOKS = [
+  // The engine may collect a proxy after a command's process has ended without a rollback. Freeing its object would abort.
+  ['({ptr:t,cache:e})=>{', '({ptr:t,cache:e})=>{if(!_Py_IsInitialized())return;'],
   [
     'var freeTableIndexes=[];',
     'Module.unresolvedGOT=unresolvedGOT;Module.functionSlots=()=>functionsInTableMap;var freeTableIndexes=[];',
