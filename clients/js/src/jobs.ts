@@ -206,8 +206,9 @@ export class Job<Value = unknown> {
 
   /**
    * Waits for the job to end. Returns the value of a single run, the reducer's aggregate, or the array of all values if
-   * the job keeps them. Throws the program's first error, or a `ClusterError` if the aggregate lacks failed shards and
-   * `onShardError` is not `'skip'`, or if the program has lacked one of your files or variables.
+   * the job keeps them, with a hole for each skipped shard. Throws the program's first error, or a `ClusterError` if the
+   * aggregate lacks failed shards and `onShardError` is not `'skip'`, or if the program has lacked one of your files or
+   * variables.
    */
   async result({ signal }: Abortable = {}): Promise<Value> {
     const state = await this.#end(signal).finally(this.#explainWaits());
@@ -227,8 +228,9 @@ export class Job<Value = unknown> {
     const values: unknown[] = [];
     for await (const { index, value, error } of this.#results({ signal })) {
       if (error !== undefined) throw errorOf(error, this.id, index);
-      values.push(value);
+      values[index] = value;
     }
+    values.length = state.task.shards?.total ?? values.length;
     return this.#accepted((state.executionModel === 'single' ? values[0] : values) as Value, doubt);
   }
 
@@ -241,7 +243,9 @@ export class Job<Value = unknown> {
     how: Abortable & { readonly order?: Order } = {},
   ): AsyncGenerator<Outcome<Item>, void, undefined> {
     yield* this.#results<Item>(how);
-    this.#accepted(undefined, await this.#doubt(await this.status(how), how.signal));
+    const state = await this.status(how);
+    for (const note of state.notes ?? []) warn(note);
+    this.#accepted(undefined, await this.#doubt(state, how.signal));
   }
 
   async *#results<Item>(

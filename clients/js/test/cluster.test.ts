@@ -123,6 +123,15 @@ void test('an aggregate without failed items throws, unless they are skipped', r
   assert.deepEqual(await cluster.run(tens, { ...options, onShardError: 'skip' }).result(), { n: 50 });
 });
 
+void test('collected values keep their positions beside skipped shards', real, async (t) => {
+  const warned = t.mock.method(console, 'warn', () => undefined);
+  const even = 'if (index % 2) throw new Error("odd"); return 10 * index';
+  const job = new Cluster().run<number[]>(even, { units: 4, unitsPerShard: 1, reducer: 'collect', onShardError: 'skip' });
+  assert.deepEqual([...await job.result()], [0, undefined, 20, undefined]);
+  assert.deepEqual((await all(job.results())).map((it) => it.index), [0, 2]);
+  assert.equal(warned.mock.calls.filter((it) => String(it.arguments[0]).includes('leave out 2 shards')).length, 2);
+});
+
 void test('a sum that a number would round arrives as a string', real, async () => {
   const sum = new Cluster().run('return { n: item, x: 1 / 3 }', { items: [2 ** 53 - 1, 2], reducer: 'sum:n,x' });
   assert.deepEqual(await sum.result(), { n: '9007199254740993', x: 2 / 3 });

@@ -129,6 +129,15 @@ def test_aggregate_without_failed_items_raises_unless_they_are_skipped(cluster: 
     assert cluster.run(tens, items=[1, 2, 3], reducer="sum:n", on_shard_error="skip").result(60) == {"n": 50}
 
 
+@pytest.mark.parametrize("work", [{"items": [0, 1, 2, 3]}, {"units": 4, "units_per_shard": 1, "reducer": "collect"}])
+def test_collected_values_keep_their_positions_beside_skipped_shards(
+    cluster: Cluster, tmp_path: Path, caplog: pytest.LogCaptureFixture, work: dict[str, Any]
+) -> None:
+    even = program(tmp_path, "if (index % 2) throw new Error('odd'); return 10 * index")
+    assert cluster.run(even, on_shard_error="skip", **work).result(60) == [0, None, 20, None]
+    assert "the results leave out 2" in caplog.text
+
+
 def test_sum_that_a_float_would_round_is_an_exact_integer(cluster: Cluster, tmp_path: Path) -> None:
     job = cluster.run(program(tmp_path, "return { n: item, x: 1 / 3 }"), items=[2**53 - 1, 2], reducer="sum:n,x")
     assert job.result(60) == {"n": 2**53 + 1, "x": 2 / 3}

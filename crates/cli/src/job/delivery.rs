@@ -21,9 +21,10 @@ use std::path::Path;
 use std::sync::Arc;
 
 use datasets::export::JsonKind;
-use http_api::{ControlState, JobStatus, ResultLine, ResultsEnd, TaskView};
+use http_api::{ControlState, JobState, JobStatus, ResultLine, ResultsEnd, TaskView};
 use sdk::{Client, Line, views};
 use serde_json::value::RawValue;
+use shared::job::OnShardError;
 use shared::outputs::{self, NameTemplate};
 
 use crate::connection::outage::{Outage, POLL_FOREVER};
@@ -89,7 +90,7 @@ pub(crate) fn deliver(
         summary: Summary::default(),
         screening,
     };
-    let end = match destination {
+    let mut end = match destination {
         Destination::Stdout(format @ (Format::Ndjson | Format::Whole("json"))) => {
             let lines = Lines::new(client, BufWriter::new(output::results()), *format);
             let lines = lines.after(printed);
@@ -168,7 +169,16 @@ pub(crate) fn deliver(
             "Note: a table has only the hash of large binary results; `cluster results {job} --output results/{server}` downloads them"
         ));
     }
+    // The user has accepted results without the failed items. The job's notes name them.
+    if end.failed > 0 && client.job_without_result(job).is_ok_and(|it| skips(&it)) {
+        end.failed = 0;
+    }
     summary.check_status(job, name.as_deref(), &server, &end)
+}
+
+/// Returns whether a job leaves out its failed shards.
+pub(crate) fn skips(state: &JobState) -> bool {
+    matches!(&state.task, TaskView::RunJs(task) if task.on_shard_error == Some(OnShardError::Skip))
 }
 
 /// Prints the first note of each kind, with the index of its `unit`.
@@ -372,7 +382,7 @@ fn write_lines(
     Ok(end)
 }
 
-/// Writes NDJSON or JSON into a file. NDJSON resumes before the first failed item, which may have been retried since.
+/// Writes NDJSON or JSON into a file. NDJSON resumes at the first item without a value, which a retry may have computed.
 fn follow_into(
     client: &Client,
     job: &str,
@@ -390,7 +400,7 @@ fn follow_into(
                 error: None,
                 ..
             },
-        ) if format == Format::Ndjson => {
+        ) if format == Format::Ndjson && index == next => {
             reading.summary.count(&result);
             next = index + 1;
             true
@@ -471,8 +481,11 @@ fn fill_directory(
     directory.renames = renames.cloned();
     directory.csv = csv.for_writer();
     let unwritable = |error| unwritable(path, &error);
+    let (mut next, mut gaps) = (0, Vec::new());
     let end = follow(client, job, 0, reading, unwritable, |line| {
         let index = line.result.index.unwrap_or_default();
+        gaps.extend((next < index).then_some(next..index));
+        next = index + 1;
         let value = match &line.result {
             ResultLine {
                 rows: Some(rows),
@@ -499,6 +512,12 @@ fn fill_directory(
         }
         written
     })?;
+    // A skipped item has no line, and must not keep an earlier result either.
+    if end.status == "done" && end.failed > 0 && directory.was_in_use() {
+        for index in gaps.into_iter().flatten().chain(next..end.items) {
+            directory.set_aside(index, items.get(index)?);
+        }
+    }
     directory.stale.set_aside_unwritten();
     if end.status == "done" && renames.is_some() {
         directory.stale.find_leftovers("");

@@ -102,6 +102,9 @@ fn fetch_results(
         if let Ok(state) = client.job_without_result(job) {
             verification::report(&state);
             run_notes::print(&state.notes);
+            if delivery::skips(&state) && has_failed_shards(&state) {
+                run_notes::print_example(client, job);
+            }
         }
         if options.with_state {
             let state = output::indented(&client.job_json(job)?);

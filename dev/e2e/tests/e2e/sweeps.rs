@@ -181,6 +181,24 @@ async fn aggregate_without_failed_items_is_a_failure_unless_they_are_skipped() -
         assert_says(&run(&net, &line, code).await?, 0, "leaves out");
     }
     assert_prints(&run(&net, "results last", "").await?, &json!({"n": 140}));
+
+    let line = "map @p.js --grid x=1..3 --on-shard-error skip --output @out/";
+    assert_says(&run(&net, line, "({x}) => x").await?, 0, "Wrote");
+    let odd = "({x}) => { if (x % 2) throw new Error('odd'); return x; }";
+    let skipped = run(&net, line, odd).await?;
+    assert_says(&skipped, 0, "leave out 2 items that failed");
+    assert_says(&skipped, 0, "failed with Error: odd");
+    let is_kept = |index: u8| net.data().join(format!("out/{index}.json")).exists();
+    assert_eq!([0, 1, 2].map(is_kept), [false, true, false]);
+
+    // The part of an earlier download may lack a result that a retry has added since.
+    let line = "map @p.js --grid x=1..3 --detach";
+    let id = run(&net, line, "({x}) => x").await?.stdout;
+    let part = net.data().join(format!("out.ndjson.{}.part", id.trim()));
+    fs::write(part, "{\"index\":1,\"value\":2}\n")?;
+    run(&net, "results last --output @out.ndjson", "").await?;
+    let lines = fs::read_to_string(net.data().join("out.ndjson"))?;
+    assert_eq!(lines.lines().count(), 3, "{lines}");
     net.close().await
 }
 

@@ -97,6 +97,7 @@ pub(super) fn of_stored(stored: &StoredJob, keys: &ClientKeys, detail: Detail) -
     state.condition = job_status::condition_of_stored(stored, is_key_removed);
     state.doubt = job_status::doubt(stored);
     state.notes = notes(&stored.spec, &stored.incompatible, failed_shards);
+    state.notes.extend(skipped_rows_note(stored));
     state.notes.extend(missing_item_note(stored));
     state.notes.extend(difference_note(stored.checked.as_ref()));
     state
@@ -133,7 +134,7 @@ pub(super) fn of_stored(stored: &StoredJob, keys: &ClientKeys, detail: Detail) -
     state
 }
 
-/// Builds [`JobState::notes`]. A job that keeps rows, or asks to skip failed shards, needs none about them.
+/// Builds [`JobState::notes`]. An error row, or the `skippedShards` of an aggregate, needs none about its failed shard.
 fn notes(spec: &JobSpec, incompatible: &[Incompatibility], failed: u64) -> Vec<String> {
     let unit = unit_name(spec.has_dataset());
     let is_aggregate = spec
@@ -174,6 +175,20 @@ fn difference_note(checked: Option<&Checked>) -> Option<String> {
         "devices with different browser engines, processors or settings returned different results, such as {example}.{consequence} To make them agree: {}",
         Checked::REMEDY
     ))
+}
+
+/// Skipped shards have no row, so nothing else in a job's collected results says that they lack some.
+fn skipped_rows_note(stored: &StoredJob) -> Option<String> {
+    let keeps_rows = stored.spec.reducer()?.keeps_rows();
+    let Progress { skipped, .. } = &stored.progress;
+    let first = (skipped.first()).filter(|_| keeps_rows && stored.outcome.is_some())?;
+    let unit = unit_name(stored.spec.has_dataset());
+    Some(match skipped.len() {
+        1 => format!("the results leave out {unit} {first}, which failed"),
+        count => format!(
+            "the results leave out {count} {unit}s that failed, of which the first is {unit} {first}"
+        ),
+    })
 }
 
 fn missing_item_note(stored: &StoredJob) -> Option<String> {

@@ -91,7 +91,8 @@ class Job:
 
         Raises the exception of the job's code, `JobFailed` or `CancelledError`; and `TimeoutError` after `timeout`
         seconds. An aggregate that lacks failed shards is a `JobFailed`, unless the job has `on_shard_error="skip"`.
-        So is the result of a program that has lacked one of your files or variables.
+        So is the result of a program that has lacked one of your files or variables. A list has None for each skipped
+        shard, so that the others keep their positions.
         """
         self.wait(timeout)
         response = self._api.get(f"/api/jobs/{self.id}")
@@ -205,11 +206,14 @@ class Job:
         if not isinstance(result, dict):
             return result  # An addition job's result is a plain number.
         if "results" in result and "items" in result:
-            return [_value_of(it) for it in self._results()]
+            values = {it.index: _value_of(it) for it in self._results()}
+            return [values.get(index) for index in range(result["items"])]
         if "aggregate" not in result:
             return _returned(result, is_python=is_python)
         if result.get("reducer", {}).get("type") == "collect" and isinstance(result["aggregate"], list):
-            return [_returned(run, is_python=is_python) for run in result["aggregate"]]
+            runs = enumerate(result["aggregate"])
+            values = {run.get("shard", index): _returned(run, is_python=is_python) for index, run in runs}
+            return [values.get(index) for index in range(result["totalShards"])]
         exact = result.get("aggregateExact", {})
         integers = {name: int(digits) for name, digits in exact.items() if _EXACT_INTEGER.fullmatch(digits)}
         return result["aggregate"] | integers if integers else result["aggregate"]
