@@ -275,14 +275,26 @@ pub fn job_error(error: &str, unit: &str) -> Option<String> {
     Some(match error.strip_prefix("reducer_error:") {
         Some(why) => {
             let why = why.replacen(" Shard ", &format!(" {} ", format::capitalized(unit)), 1);
-            let why = why.replace(
-                "The job's `reducer` names",
-                "In the form, \"Results are\" names",
-            );
+            let why = match why.strip_suffix(" The job's `reducer` names the fields that count.") {
+                Some(problem) => format!("{problem}{}", reducer_advice(problem)),
+                None => why,
+            };
             format!("The results could not be reduced: {why}")
         }
         None => error.to_owned(),
     })
+}
+
+/// Names the form's field that selects what is reduced. The `problem` begins with the reducer's name.
+fn reducer_advice(problem: &str) -> String {
+    let label = match problem.split(' ').next() {
+        Some("sum") => "Fields to add",
+        Some("mean") => "Fields to average",
+        Some("histogram") => "Field to count",
+        Some("min" | "max" | "top" | "bottom") => "Field to compare",
+        _ => return String::new(),
+    };
+    format!(" Correct the program, or \"{label}\" in the form.")
 }
 
 /// Names the key that is signed in, and its role.

@@ -2,6 +2,8 @@
 //!
 //! Workers and the server know neither. To them every program is `job.py` or similar, and options are query parameters.
 
+use http_api::ReducerView;
+use shared::reduce::Parameter;
 use shared::wire::FailureKind;
 
 use crate::terminal::failure::Failure;
@@ -32,6 +34,34 @@ pub(crate) fn note(kind: FailureKind) -> String {
         | FailureKind::Other => return String::new(),
     };
     format!("\nNote: {advice}")
+}
+
+/// Returns the advice for a result in which a field of `reducer` is no number.
+pub(crate) fn for_missing_number(reducer: &ReducerView) -> String {
+    const COLLECT: &str = "keep each result with `--reducer collect`";
+    let name = &reducer.name;
+    let fields = match reducer.parameters.get("fields") {
+        Some(Parameter::Texts(fields)) => fields.as_slice(),
+        Some(Parameter::Text(_) | Parameter::Number(_)) | None => &[],
+    };
+    match name.as_str() {
+        // These ignore null, so NaN cannot be the cause.
+        "top" | "bottom" | "min" | "max" => {
+            format!("name a number that the program returns, like `--reducer {name}:FIELD`")
+        }
+        _ if fields.iter().any(|it| it == "*") => format!(
+            "`*` takes every field but text labels, and NaN arrives as null. Return a number there, name only the \
+             fields that you need, like `--reducer {name}:FIELD,FIELD`, or {COLLECT}"
+        ),
+        "sum" if fields == ["hits", "samples"] => format!(
+            "the default reducer adds up `hits` and `samples`, and NaN arrives as null. Return both as numbers, name \
+             other fields, like `--reducer sum:FIELD`, or {COLLECT}"
+        ),
+        _ => format!(
+            "every result needs a number in that field, and NaN arrives as null. Return one, name another field in \
+             `--reducer`, or {COLLECT}"
+        ),
+    }
 }
 
 /// Puts the job's `name` in place of the generic file name in its failure.

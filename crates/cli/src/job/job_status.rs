@@ -12,7 +12,7 @@ use crate::connection::settings;
 use crate::job::blocked::BlockedNotice;
 use crate::job::live_output::LiveOutput;
 use crate::job::polling::{self, OnOutage};
-use crate::job::{advice, node_only, selection};
+use crate::job::{advice, node_only};
 use crate::terminal::failure::{Failure, Reason};
 use crate::terminal::output;
 use crate::terminal::progress::Progress;
@@ -47,16 +47,14 @@ pub(crate) fn check_status(state: &JobState) -> Result<(), Failure> {
     let why = state.error.as_deref().unwrap_or("unknown");
     let failure = state.failure.as_deref();
     let kind = failure.map_or_default(|it| it.kind);
-    let hint = match kind == FailureKind::NotNumeric {
-        true if selection::selects(state) => {
-            "\nNote: name a number that the program returns, like `--reducer top:FIELD`".to_owned()
+    let hint = match &state.task {
+        TaskView::RunJs(task)
+            if kind == FailureKind::NotNumeric
+                && let Some(reducer) = &task.reducer =>
+        {
+            format!("\nNote: {}", advice::for_missing_number(reducer))
         }
-        true => {
-            "\nNote: name what the program returns, like `--reducer sum:FIELD`, or keep the result of each shard with \
-             `--reducer collect`; without the option `hits` and `samples` are added up"
-                .to_owned()
-        }
-        false => advice::note(kind),
+        TaskView::RunJs(_) | TaskView::Add { .. } => advice::note(kind),
     };
     Err(Failure::WithReason(
         Reason::JobFailed,

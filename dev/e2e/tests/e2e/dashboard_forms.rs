@@ -177,6 +177,11 @@ async fn results_that_lack_items_say_so_and_a_double_click_cancels_nothing() -> 
     page.click("#download").await?;
     saved(&files.path().join(format!("job-{job}.partial.json"))).await?;
 
+    let sum = json!({"code": "return {x: NaN}", "reducer": {"type": "sum", "fields": ["*"]}});
+    visit(&page, &format!("jobs/{}", map(&cluster, sum)?)).await?;
+    let advice = "NaN to null. Correct the program, or \"Fields to add\"";
+    shows(&page, "#job-panel", advice).await?;
+
     let code = "if (item.x > 1) await new Promise(() => {}); return {name: 'Ay\u{15f}e'}";
     let job = map(&cluster, json!({"code": code}))?;
     visit(&page, &format!("jobs/{job}")).await?;

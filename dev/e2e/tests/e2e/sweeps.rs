@@ -232,6 +232,12 @@ async fn mistakes_are_reported_and_finished_results_are_kept() -> Result<()> {
         1,
         "does not take the grid's 'angel'",
     );
+    let line = "map @p.js --grid n=0,1 --reducer sum:*";
+    let not_a_number = run(&net, line, "({n}) => ({share: n / n})").await?;
+    assert_says(&not_a_number, 3, "NaN arrives as null");
+    assert!(!not_a_number.stderr.contains("hits"));
+    let plain = run(&net, line, "({n}) => n + 20").await?;
+    assert_says(&plain, 0, "{\n  \"returnValue\": 41,");
     let huge = run(&net, "map @p.js --grid a=1..20000 --grid b=1..20000", "1").await?;
     assert_says(&huge, 2, "400000000 items");
     net.close().await

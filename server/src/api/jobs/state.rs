@@ -1,8 +1,8 @@
 //! Client view of a job's state: from the scheduler while it runs, from the database afterwards.
 
 use http_api::{
-    Checked, ControlState, ItemsResult, JobCondition, JobState, JobStatus, ReducedResult,
-    RunEnvelope, TaskView, hints, unit_name,
+    AggregateView, Checked, ControlState, ItemsResult, JobCondition, JobState, JobStatus,
+    ReducedResult, RunEnvelope, TaskView, hints, unit_name,
 };
 use scheduler::{Ending, JobProgress};
 use serde_json::value::{RawValue, to_raw_value};
@@ -10,7 +10,7 @@ use shared::browser::Incompatibility;
 use shared::ids::JobId;
 use shared::job::{JobSpec, OnShardError, RunJs};
 use shared::plan::Plan;
-use shared::reduce::{Reducer, ReducerState};
+use shared::reduce::{Parameter, Reducer, ReducerState};
 use shared::wire::ShardResult;
 use store::{Outcome, Progress, StoredJob, key_name};
 
@@ -297,5 +297,12 @@ fn partial(spec: &JobSpec, folded: &ReducerState, completed: u64) -> Option<Redu
 }
 
 fn reduced(reducer: &Reducer, plan: Plan, folded: &ReducerState, completed: u64) -> ReducedResult {
-    ReducedResult::new(reducer, folded, completed, plan.total_shards())
+    let mut result = ReducedResult::new(reducer, folded, completed, plan.total_shards());
+    // Over plain numbers, `*` also finds the fields of the runs themselves, which sort before the program's value.
+    if matches!(result.reducer.parameters.get("fields"), Some(Parameter::Texts(it)) if *it == ["*"])
+        && let AggregateView::Numbers(numbers) = &mut result.aggregate
+    {
+        numbers.0.sort_by_key(|(name, _)| name != "returnValue");
+    }
+    result
 }
