@@ -127,6 +127,7 @@ pub(super) fn run(mut args: MapArgs) -> Result<(), Failure> {
             submitted.map_err(|failure| uploaded.explain_refusal(&client, failure))?
         }
     };
+    uploaded.note_doubts("");
     program.remove_temporary_files();
     if args.detach {
         output::out(&job);

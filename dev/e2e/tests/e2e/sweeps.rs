@@ -229,9 +229,15 @@ async fn mistakes_are_reported_and_finished_results_are_kept() -> Result<()> {
     );
     assert_says(
         &run(&net, "map @p.js --grid angel=1,2", "({angle = 5}) => angle").await?,
-        1,
+        2,
         "does not take the grid's 'angel'",
     );
+    fs::write(net.data().join("t.csv"), "part,width\na,20\nb,tbd\nc,6\n")?;
+    for (function, code) in [("({width}) => width", 1), ("({part}) => part", 0)] {
+        let ran = run(&net, "map @p.js --input @t.csv", function).await?;
+        assert_says(&ran, code, "--missing tbd");
+        assert_eq!(ran.stderr.matches("Line 3").count(), 1, "{}", ran.stderr);
+    }
     let line = "map @p.js --grid n=0,1 --reducer sum:*";
     let not_a_number = run(&net, line, "({n}) => ({share: n / n})").await?;
     assert_says(&not_a_number, 3, "NaN arrives as null");

@@ -108,6 +108,12 @@ impl JoinedTables {
     }
 }
 
+/// A doubt is printed after the submission, which decides whether it is a note or the reason for a refusal.
+pub(super) fn without_doubts(notes: &[String], doubts: &[Doubt]) -> Vec<String> {
+    let is_doubt = |note: &String| doubts.iter().any(|it| it.message == *note);
+    notes.iter().filter(|it| !is_doubt(it)).cloned().collect()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

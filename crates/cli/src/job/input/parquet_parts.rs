@@ -14,7 +14,7 @@ use percent_encoding::percent_decode_str;
 use serde_json::json;
 
 use super::directory::files_in;
-use super::joined_tables::JoinedTables;
+use super::joined_tables::{JoinedTables, without_doubts};
 use super::local_table::{self, Cells};
 use crate::connection::upload::{FileError, Pieces};
 use crate::job::advice;
@@ -71,7 +71,7 @@ pub(super) fn read(
         joined.add(&part.path, read.format, &read.columns, &read.doubts);
         first.get_or_insert(read.columns);
         let path = part.path.display();
-        for note in read.notes {
+        for note in without_doubts(&read.notes, &read.doubts) {
             if table.notes.len() < MAX_NOTES && !table.notes.iter().any(|it| it.ends_with(&note)) {
                 table.notes.push(format!("{path}: {note}"));
             }

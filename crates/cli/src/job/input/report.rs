@@ -4,6 +4,7 @@ use std::path::Path;
 
 use http_api::{Column, DataFormat, DatasetView};
 
+use super::joined_tables::without_doubts;
 use super::parquet_parts;
 use crate::job::advice;
 use crate::terminal::output;
@@ -19,7 +20,7 @@ pub(super) fn report(dataset: &DatasetView, prefix: &str) {
         dataset.items,
         dataset.format,
         &dataset.columns,
-        &dataset.notes,
+        &without_doubts(&dataset.notes, &dataset.doubts),
         prefix,
     );
 }

@@ -8,7 +8,7 @@ use sdk::{CallError, Client, ReadOptions};
 use shared::ids::{DatasetId, Digest32};
 use ureq::http::Method;
 
-use super::joined_tables::JoinedTables;
+use super::joined_tables::{JoinedTables, without_doubts};
 use super::kind::{Kind, options_for};
 use super::report::{note_partition, report, report_items};
 use super::sample_sheet::Sheets;
@@ -25,6 +25,8 @@ use crate::terminal::progress::Progress;
 
 /// The most items that the server returns at once.
 const PAGE_ITEMS: u64 = 10_000;
+/// The most doubts that are printed as notes.
+const MAX_DOUBT_NOTES: usize = 20;
 
 /// The input after it has become a dataset on the server.
 #[derive(Debug)]
@@ -37,6 +39,7 @@ pub(crate) struct Uploaded {
     pub(crate) items: u64,
     /// The number of columns, if the input is one table.
     pub(crate) columns: usize,
+    is_grid: bool,
     doubts: Vec<Doubt>,
 }
 
@@ -48,22 +51,38 @@ impl Uploaded {
             failed_files,
             items: dataset.items,
             columns: dataset.columns.len(),
+            is_grid: dataset.format == DataFormat::Grid,
             doubts: dataset.doubts.clone(),
         }
     }
 
-    /// If the server has refused a job for a doubt about its input, names the flags and frees the dataset.
-    pub(crate) fn explain_refusal(&self, client: &Client, failure: Failure) -> Failure {
-        let is_doubt = |text: &str| {
-            (self.doubts.iter()).any(|it| text.contains(&output::one_line(&it.message)))
-        };
-        if let Failure::Message(text) = &failure
-            && is_doubt(text)
-        {
-            discard(client, self.dataset);
-            return Failure::message(advice::with_flags(text));
+    /// Prints the doubts about the input, except for one that is the reason of this `refusal`.
+    pub(crate) fn note_doubts(&self, refusal: &str) {
+        let others = self.doubt_messages().filter(|it| !refusal.contains(it));
+        for message in others.take(MAX_DOUBT_NOTES) {
+            output::err(&format!("Note: {}", advice::with_flags(&message)));
         }
-        failure
+    }
+
+    /// If the server has refused a job for its input, words that for the command line and frees the dataset.
+    pub(crate) fn explain_refusal(&self, client: &Client, failure: Failure) -> Failure {
+        let Failure::Message(text) = &failure else {
+            return failure;
+        };
+        let explained = if self.doubt_messages().any(|it| text.contains(&it)) {
+            self.note_doubts(text);
+            Failure::message(advice::with_flags(text))
+        } else if self.is_grid && text.contains(" the grid") {
+            Failure::usage(text)
+        } else {
+            return failure;
+        };
+        discard(client, self.dataset);
+        explained
+    }
+
+    fn doubt_messages(&self) -> impl Iterator<Item = String> {
+        self.doubts.iter().map(|it| output::one_line(&it.message))
     }
 }
 
@@ -181,7 +200,8 @@ impl Input {
                     ));
                     let prefix = format!("{}: ", path.display());
                     let prefix = if is_only { "" } else { &prefix };
-                    report_items(read.items, read.format, &read.columns, &read.notes, prefix);
+                    let notes = without_doubts(&read.notes, &read.doubts);
+                    report_items(read.items, read.format, &read.columns, &notes, prefix);
                 }
                 Err(error) if is_only => return Err(Failure::message(error.describe(path))),
                 Err(error) => {
