@@ -77,7 +77,9 @@ fn find_mistake(names: &[String], args: &Value, language: Language, code: &str) 
     }
     // Only Python gives the job's values to the same parameters as the fields.
     let is_given = |name: &str| {
-        language == Language::Python && (is_of_job(name) || OTHER_PARAMETERS.contains(&name))
+        let keeps_default = args.get(name).is_none() && has_default(code, name);
+        language == Language::Python
+            && (is_of_job(name) && !keeps_default || OTHER_PARAMETERS.contains(&name))
     };
     let name = ignored.first()?;
     if let Some(missing) = (taken.iter()).find(|it| !names.contains(it) && !is_given(it)) {
@@ -93,6 +95,17 @@ fn find_mistake(names: &[String], args: &Value, language: Language, code: &str) 
          To vary '{missing}', give the grid that name and read it as item[\"{missing}\"]. If '{name}' only repeats the runs, \
          let the program take it too, or pass the argument '{missing}'."
     ))
+}
+
+/// Whether the Python functions that have the parameter `name` all give it a default, which the shard's value never replaces.
+fn has_default(code: &str, name: &str) -> bool {
+    let signatures = code.split("def ").skip(1);
+    let signatures = signatures.filter_map(|it| it.split("):").next()?.split("->").next());
+    let parameters = signatures.flat_map(|it| it.split(['(', ',']).skip(1));
+    let mut named = parameters
+        .filter(|it| it.trim_start().split(|it| !is_in_word(it)).next() == Some(name))
+        .peekable();
+    named.peek().is_some() && named.all(|it| it.contains('='))
 }
 
 #[cfg(test)]
@@ -124,6 +137,17 @@ mod tests {
             assert_eq!(mistake("spin angle", code), None, "{code}");
             let message = mistake("spin angel", code).expect(code);
             assert!(message.contains("'angel', and takes 'angle'"), "{message}");
+        }
+    }
+
+    #[test]
+    fn misspelt_name_is_refused_beside_a_default_that_is_named_like_a_value_of_the_shard() {
+        for code in [
+            "def run(spin, seed=7):\n    return spin * seed",
+            "def run(\n    spin,\n    seed: int = 7,\n) -> int:\n    return draw(spin, seed)",
+        ] {
+            let message = mistake("spin sed", code).expect(code);
+            assert!(message.contains("'sed', and takes 'seed'"), "{message}");
         }
     }
 
@@ -184,6 +208,7 @@ mod tests {
     fn name_may_only_repeat_the_runs() {
         for code in [
             "def run(spin, seed, job, rate=2):\n    return spin * seed * rate",
+            "def _draw(seed=0): pass\ndef run(spin, seed):\n    return _draw(seed=seed)",
             "def run(_):\n    return 1",
             "def run(spin, trial, angle=5):\n    return spin * angle",
             "def run(spin, angle=5, **others):\n    return spin * angle",

@@ -1,5 +1,7 @@
 //! `--arg` and `--args-json`: the program's `args` object.
 
+use std::collections::BTreeMap;
+
 use datasets::{text_note, typed_values};
 use http_api::Args;
 use serde_json::json;
@@ -24,8 +26,16 @@ pub(super) fn read(json: Option<&str>, pairs: &[String]) -> Result<Option<Args>,
         .ok_or_else(|| Failure::usage("--args-json must be an object when --arg is also given"))?,
     };
     let mut all = Vec::from_iter((!members.trim().is_empty()).then(|| members.to_owned()));
+    let mut given = BTreeMap::new();
     for field in fields {
         let (name, value) = field?;
+        if let Some(earlier) = given.insert(name.clone(), value.clone())
+            && earlier != value
+        {
+            return Err(Failure::usage(format!(
+                "--arg {name} has two values, {earlier} and {value}; keep one, or run both with `cluster map --grid`"
+            )));
+        }
         all.push(format!("{}:{value}", json!(name)));
     }
     // The last of two members with one name counts.
@@ -57,7 +67,15 @@ fn field(typed: &str) -> Result<(String, String), Failure> {
 
 #[cfg(test)]
 mod tests {
-    use super::field;
+    use super::{field, read};
+
+    #[test]
+    fn arg_may_replace_a_member_of_the_json_but_not_another_arg() {
+        let pairs = ["x=1", "x=1", "x=2"].map(str::to_owned);
+        assert!(read(Some(r#"{"x":0}"#), &pairs[..2]).is_ok());
+        let refusal = read(None, &pairs).unwrap_err().into_text();
+        assert!(refusal.contains("two values, 1 and 2"), "{refusal}");
+    }
 
     #[test]
     fn arg_is_read_like_a_cell() {
