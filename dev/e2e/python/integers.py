@@ -7,8 +7,10 @@ import copy
 import importlib
 import io
 import json
+import math
 import pickle
 import random
+import statistics
 import sys
 import warnings
 
@@ -59,6 +61,8 @@ np.power(10, range(12)), np.maximum(0, [np.float32(1)]), np.ldexp(1.5, np.arange
 [in_library('[a.dtype == int, a.dtype != "int", np.issubdtype(a.dtype, int)]', np.ones(1, it)) for it in (int, 'i4', float)]
 [sum([it] + [0.1] * 1000) for it in (3_000_000_000, -(2**63), 2**63, True)], sum([0.1] * 1000, start=2**40), sum([2**30] * 3 + [0.1] * 1000, 5)
 sum([2**62] * 3 + [-(2**62)] * 3 + [0.1] * 10), sum(iter([2**40, 2**70, 1])), sum([2**40, np.int8(1).item(), np.arange(2)]), sum(()), sum([[1]], [])
+[math.sumprod([it] + [0.1] * 999, [3] + [1.1] * 999) for it in (5, 10**9, -(2**40), 2**62, 2**63, True)], math.sumprod(range(9), [2**61] * 9), math.sumprod([], [])
+[math.sumprod(iter([2**20, 2**20, *[0.1] * 99, it, *[0.1] * 99]), [2**20, 3] + [7] * 199) for it in (1, 0.5, 1j, math.inf)], math.sumprod(np.arange(3), iter([2**40, 0.5, 1])), statistics.fmean([2**40] + [0.1] * 999, [1] * 1000)
 n = [2**40, 0.5, 0.25]; sum(type('Once', (), {'__iter__': lambda _: type('Next', (), {'__next__': lambda _, it=iter(n): next(it)})()})())
 """
 LIBRARIES = """
@@ -149,6 +153,7 @@ def run(group):
         lines = [expression(generator, 3) for _ in range(RANDOM_EXPRESSIONS)]
     elif group == 'numpy':
         lines = NUMPY.strip().splitlines()
+        modules = {'math': math, 'statistics': statistics}
     else:
         lines = LIBRARIES.strip().splitlines()
         modules = {it: importlib.import_module(f'scipy.{it}') for it in ('linalg', 'ndimage', 'signal', 'sparse', 'special')}

@@ -9,12 +9,13 @@ from pathlib import Path
 from types import GeneratorType, ModuleType
 from typing import Any, Protocol
 
-from . import adapter, command, doubts, imports, overflow, seeding, streams, values
+from . import adapter, command, doubts, imports, overflow, seeding, streams, values, wide_math
 from .generators import GeneratorError, Generators
 from .job import Job, ShardHost, load_format
 from .parameters import ArgumentError, Inputs
 
 seeding.widen_float_seeds()
+wide_math.install()
 
 
 class Host(ShardHost, Protocol):
