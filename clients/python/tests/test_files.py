@@ -326,7 +326,7 @@ def unpacked():
 @pytest.mark.slow
 def test_calls_do_not_silently_find_leftovers(sharing):
     pool = sharing(session="test-files-plain")
-    warnings.filterwarnings("ignore", ".* where it is lost")
+    warnings.filterwarnings("ignore", ".* where it is lost", DeviceDiffers)
     assert list(pool.map(lambda _: (append("log"), read("log"))[1], range(3), chunksize=3)) == ["+"] * 3
     results = pool.map(lambda _: read(unpacked()), range(2), chunksize=2)
     assert next(results) == "weights"
@@ -339,7 +339,7 @@ def test_calls_do_not_silently_find_changed_job_files(sharing):
     def change_and_read(position):
         return read("/data/counts") if position else append("/data/counts")
 
-    warnings.filterwarnings("ignore", ".* where it is lost")
+    warnings.filterwarnings("ignore", ".* where it is lost", DeviceDiffers)
     pool = sharing(session="test-files-plain")
     with pytest.raises(DeviceDiffers, match=r"data.+counts.* earlier call"):
         list(pool.map(change_and_read, range(2), chunksize=2, files={"counts": b"1"}))
@@ -379,7 +379,7 @@ def test_initializer_and_caches_read_shared_files(sharing, is_checked, monkeypat
     os.mkdir("out")
     pool = sharing(share="data", outputs="out", initializer=prepare, session=f"test-files-{is_checked}", **options)
     assert "private" in doubts_of(pool.submit(scaled, 0))[0] and os.listdir("out") == []
-    warnings.filterwarnings("ignore", ".* looked for .*private")
+    warnings.filterwarnings("ignore", ".* looked for .*private", DeviceDiffers)
     assert list(pool.map(scaled, [0, 1] * 3)) == [(20, False), (21, False)] * 3
     assert sorted(os.listdir("out")) == ["0", "1"]
     assert not is_checked or {len(it) for it in results.values()} == {1}

@@ -290,7 +290,7 @@ def test_devices_run_a_fork_and_missing_imports_are_explained(site, real_pool, a
     with ClusterExecutor(**account, progress=False) as pool:
         with pytest.warns(PackageUpload), pytest.raises(DeviceDiffers, match=r'packages=\["acme-speedup"\]'):
             pool.submit(acme.rate).result()
-        warnings.filterwarnings("ignore", ".* without the optional module acme_speedup")
+        warnings.filterwarnings("ignore", ".* without the optional module acme_speedup", DeviceDiffers)
         assert pool.submit(acme.rate).result() == ("19", "1")
         calls = (acme.fast,), (acme.load, "acme_plugin"), (acme.plot,), (acme.load, "acme_nowhere")
         errors = [pool.submit(*it).exception() for it in calls]

@@ -51,8 +51,11 @@ def test_only_a_filter_that_names_the_difference_is_consent(executor, monkeypatc
         (("ignore",), False),
         (("ignore", ".*"), False),
         (("always", "", DeviceDiffers), False),
-        (("ignore", ".* variable OTHER"), False),
-        (("ignore", ".* variable SCALE"), True),
+        (("ignore", ".* variable OTHER", DeviceDiffers), False),
+        (("ignore", ".* variable SCALE", DeviceDiffers), True),
+        (("ignore", r"\S+ read the .*variable SCALE"), True),
+        (("ignore", r"\S+ read the .*variable SCALE", Warning, "sklearn"), False),
+        (("ignore", ".*variable.*"), False),
         (("ignore", "", DeviceDiffers), True),
     ]:
         with warnings.catch_warnings():

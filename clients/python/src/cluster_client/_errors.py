@@ -127,13 +127,16 @@ def words_of(text: str) -> str:
 
 
 def has_consent(text: str) -> bool:
-    """Whether `--accept` or a filter accepts a doubt, by its text or class. A filter that ignores all does not."""
+    """Whether `--accept` accepts a doubt, or a filter that names its class or the start of its text.
+
+    Scripts silence libraries with filters such as `.*version.*`, which may match a doubt by accident.
+    """
     if any(f" {it} " in f" {words_of(advice(text))} " for it in ACCEPTED_DOUBTS):
         return True
-    for action, message, category, *_ in list(active_filters()):
+    for action, message, category, module, _ in list(active_filters()):
         names_class = getattr(category, "__name__", None) == DeviceDiffers.__name__  # On a device, it is a stand-in.
         matches_text = message is None or message.match(advice(text))
-        names_text = message is not None and not message.match("")
+        names_text = message is not None and module is None and not message.match(f"? {advice(text)}")
         if issubclass(DeviceDiffers, category) and matches_text and (names_class or names_text):
             return bool(action == "ignore")
     return False
