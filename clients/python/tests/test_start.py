@@ -96,6 +96,8 @@ FORKED = [
     (f"csv.field_size_limit(10**3){POOL}", [f"{LIMIT}(10 ** 3)"]),
     (f"N = 5\ncsv.field_size_limit(N){POOL}", [f"{LIMIT}(5)"]),
     (f"N = 5\ncsv.field_size_limit(N)\nN = 6{POOL}", None),
+    (f"import __main__ as config\nN = 5\ncsv.field_size_limit(N)\nconfig.N = 6{POOL}", None),
+    (f"import __main__ as config\nN = 5\ncsv.field_size_limit(N)\nsetattr(config, 'N', 6){POOL}", None),
     (f"csv.field_size_limit(csv.QUOTE_ALL){POOL}", [f"{LIMIT}(('csv.QUOTE_ALL'))"]),
     (f"csv.field_size_limit(len('a')){POOL}", None),
     (f"csv.field_size_limit(1)\ncsv.field_size_limit(2){POOL}", [f"{LIMIT}(1)", f"{LIMIT}(2)"]),
