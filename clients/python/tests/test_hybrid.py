@@ -717,14 +717,16 @@ def test_pools_share_interpreters_unless_an_initializer_may_have_configured_a_li
     assert len({job.fields["session"] for job in state.jobs}) == 2
 
 
-def test_script_with_one_call_for_each_process_learns_how_many_would_fill_the_fleet(state, directory):
+@pytest.mark.parametrize("pieces", ["2", "cpu_count()"])
+def test_script_with_one_call_for_each_process_learns_how_many_would_fill_the_fleet(state, directory, pieces):
     state.workers = [{"maxSlots": 6}]
-    body = """
+    body = f"""
+        from os import cpu_count
         sys.modules["cluster_client._running._hybrid._device_side"]._FEW_TASKS_SECONDS = 0
-        with multiprocessing.Pool(2) as pool:
+        with multiprocessing.Pool() as pool:
             while not notes():
-                pool.map(square, range(2))
+                pool.map(square, range({pieces}))
     """
     _, messages = run(directory, body, "--hybrid", "--cpu-count", "2", "--local-workers", "2")
     assert "at most one for each process" in messages and "8 calls would fill the fleet" in messages
-    assert "--cpu-count 32 script.py" in messages
+    assert ("--cpu-count 32 script.py" in messages) == (pieces != "2")

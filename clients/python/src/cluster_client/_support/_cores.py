@@ -27,22 +27,33 @@ def report(cores: int, processes: int) -> None:
     global reported
     reported = cores
 
-    def count(*_: object, **__: object) -> int:
-        return cores
+    def count(original: Callable[..., Any], /, *_: object, **__: object) -> object:
+        return set(range(cores)) if original.__name__ == "sched_getaffinity" else cores
 
-    def replace_count(module: Any) -> None:
-        module.cpu_count = count
-
-    replace_count(os)
-    if hasattr(os, "process_cpu_count"):
-        vars(os)["process_cpu_count"] = count
-    if hasattr(os, "sched_getaffinity"):
-        vars(os)["sched_getaffinity"] = lambda _: set(range(cores))
-    for name in ("psutil", *(f"{it}.backend.context" for it in _LOKY)):
-        when_imported(name, replace_count)
+    intercept_counts(count)
     _limit_pools(processes)
     home = __file__.rsplit(os.sep, __name__.count(".") + 1)[0]
     _run_in_children(_IN_CHILD.format(home=home, module=__name__, cores=cores, processes=processes))
+
+
+def intercept_counts(replacement: Callable[..., Any]) -> None:
+    """Makes each function that counts cores call `replacement(original, …)` instead."""
+
+    def intercept(name: str, module: Any) -> None:
+        original = getattr(module, name)
+
+        @functools.wraps(original)
+        def count_cores(*args: Any, **kwargs: Any) -> Any:
+            return replacement(original, *args, **kwargs)
+
+        count_cores.__module__ = module.__name__  # Pickles must find it by its name.
+        setattr(module, name, count_cores)
+
+    for name in ("cpu_count", "process_cpu_count", "sched_getaffinity"):
+        if hasattr(os, name):
+            intercept(name, os)
+    for module in ("psutil", *(f"{it}.backend.context" for it in _LOKY)):
+        when_imported(module, functools.partial(intercept, "cpu_count"))
 
 
 def _limit_pools(processes: int) -> None:

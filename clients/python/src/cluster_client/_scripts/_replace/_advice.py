@@ -25,6 +25,7 @@ from ..._packing._files._outputs import name_problem, risks
 from ..._packing._files._paths import Root, home
 from ..._packing._packages._remedy import VERSIONS_ADVICE
 from ..._support._display import counted
+from ._core_queries import CoreQueries
 
 _MAX_TASKS = 200
 _MAX_COUNTED_FILES = 10_000
@@ -40,7 +41,12 @@ _CURABLE = re.compile(rf"share|outputs|\benv\b|result.types|FileNotFound|{_OTHER
 class Advisor:
     """Serves one `run`. The command for a later function also has the options that earlier ones need."""
 
-    def __init__(self, options: Mapping[str, Any], command: Callable[[dict[str, Any]], str]) -> None:
+    def __init__(
+        self,
+        options: Mapping[str, Any],
+        command: Callable[[dict[str, Any]], str],
+        core_queries: CoreQueries | None = None,
+    ) -> None:
         """`command` returns the run's command line, which has `options`, with further ones."""
         self._options = options
         self._command = command
@@ -49,6 +55,7 @@ class Advisor:
         self._added = defaultdict[str, list[str]](list)
         self._accepts_differences = False
         self._needs_device_versions = False
+        self._core_queries = core_queries
 
     def observe(self, function: str, uses: Uses) -> None:
         if len(self._observed[function]) < _MAX_TASKS:
@@ -64,6 +71,8 @@ class Advisor:
         """Returns the lines that follow the note on too few tasks, if there may be one task for each core."""
         cores = os.cpu_count() or 1
         if not cores // 2 <= tasks <= cores < wanted:  # A script may count only the physical cores, or spare one.
+            return []
+        if not (self._core_queries and self._core_queries.may_explain(tasks)):
             return []
         command = self._command({**self._added, "cpu_count": wanted})
         return ["If it cuts its work into one piece for each core, let it see more cores:", f"  {command}"]

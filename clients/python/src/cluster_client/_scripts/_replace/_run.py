@@ -31,6 +31,7 @@ from ..._support import IMPORTED_AT, _cores
 from ..._support._display import write_line
 from . import _block
 from ._advice import Advisor
+from ._core_queries import CoreQueries
 from ._idle import IdleNote
 from ._replacement import Replacement
 from ._watchdog import Watchdog
@@ -157,7 +158,7 @@ def run(given: argparse.Namespace) -> int:
         raise ClusterError(_as_flags(str(error))) from None
     if given.cpu_count:
         _cores.report(given.cpu_count, given.local_workers or getattr(os, "process_cpu_count", os.cpu_count)() or 1)
-    replacement.advisor = Advisor(replacement.options, functools.partial(_command, given))
+    replacement.advisor = Advisor(replacement.options, functools.partial(_command, given), CoreQueries())
     _remedy.command_with_device_versions = replacement.advisor.command_with_device_versions
     if replacement.context.cache:
         replacement.context.cache.command_to_ignore = _command(given, {"resume": True, "ignore_changes": True})
