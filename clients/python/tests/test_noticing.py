@@ -1,13 +1,16 @@
 """`run` tells the user about refused calls and idle devices, and lets them overrule a doubt."""
 
 import re
+import runpy
 import shlex
+import sys
 
 import pytest
 from test_hybrid import directory, run, sides, start  # noqa: F401 (a fixture)
 
 from cluster_client import _errors
 from cluster_client._packing._results import _verdict
+from cluster_client._scripts._replace import _idle
 
 IMPATIENT = """
 import concurrent.futures, contextlib, socket, threading, warnings
@@ -81,6 +84,18 @@ def test_script_without_a_pool_is_told_while_it_runs(state, directory):  # noqa:
         finally:
             script.kill()
     assert "devices are idle: script.py uses 2 threads" in note and "docs/RECIPES.md#a-plain-loop" in remedy
+
+
+def test_only_the_import_of_a_library_delays_the_note_on_idle_devices(tmp_path, monkeypatch):
+    probe = "from cluster_client._scripts._replace._idle import _is_importing_library as probe\nis_importing = probe()"
+    for name in "slow_library", "slow_helper":
+        (tmp_path / f"{name}.py").write_text(probe)
+    (tmp_path / "script.py").write_text(f"import slow_library, slow_helper\n{probe}")
+    monkeypatch.syspath_prepend(tmp_path)
+    monkeypatch.setattr(_idle, "is_own_namespace", lambda it: it["__name__"] in ("script", "slow_helper"))
+    script = runpy.run_path(str(tmp_path / "script.py"), run_name="script")
+    library, helper = sys.modules.pop("slow_library"), sys.modules.pop("slow_helper")
+    assert (library.is_importing, helper.is_importing, script["is_importing"]) == (True, False, False)
 
 
 @pytest.mark.slow

@@ -9,13 +9,16 @@ import os
 import sys
 import threading
 import time
+import traceback
 
 from ..._api._open_calls import has_had_calls
+from ..._origins import is_own_namespace
 from ..._support._display import write_line
 from ._replacement import Replacement
 
-#: A script that is still running after this long gets the note at once. A shorter one gets it at its end.
+#: A script gets the note once it has run this long, without the time of its imports. A shorter one gets it at its end.
 EARLY_SECONDS = 10.0
+_POLL_SECONDS = 0.25
 _POOLS = "multiprocessing.Pool, ProcessPoolExecutor or joblib.Parallel with several processes"
 _RECIPES = "docs/RECIPES.md"
 
@@ -32,7 +35,14 @@ class IdleNote:
         _thread.start_new_thread(self._early, ())
 
     def _early(self) -> None:
-        time.sleep(EARLY_SECONDS)
+        seconds = 0.0
+        while seconds < EARLY_SECONDS:
+            if self._replacement.has_pools:
+                return
+            began = time.monotonic()
+            time.sleep(_POLL_SECONDS)
+            if not _is_importing_library():
+                seconds += time.monotonic() - began
         children = len(multiprocessing.active_children())
         # Without `hybrid`, devices also serve the pools of forked children, which this process does not see.
         state = "devices are idle" if self._replacement.is_hybrid or not children else "devices may be idle"
@@ -45,6 +55,17 @@ class IdleNote:
     def _write(self, text: str) -> None:
         if not (self._replacement.has_pools or has_had_calls()) and self._is_due.acquire(blocking=False):
             write_line(f"note: {text}\n  {_remedy()}")
+
+
+def _is_importing_library() -> bool:
+    """The top level of one of the script's own modules is no such import, because it may do all the work."""
+    innermost = sys._current_frames().get(threading.main_thread().ident or 0)
+    for frame, _ in traceback.walk_stack(innermost) if innermost else ():
+        if frame.f_code.co_filename == "<frozen importlib._bootstrap>":
+            return True
+        if "__file__" in frame.f_globals and is_own_namespace(frame.f_globals):
+            break
+    return False
 
 
 def _parallelism(children: int) -> str:
