@@ -285,6 +285,9 @@ class Generator:
             name, count = pick(("Add", 2), ("Mul", 2), ("Pow", 2), ("factorial", 1), ("exp", 1))
             return [name, *(expression(levels - 1) for _ in range(count))]
 
+        def collection():
+            return pick(["FiniteSet", expression(), expression()], ["Poly", "QQ", [expression(0)], expression(0)])
+
         def matrix():
             return ["MutableDenseMatrix", *pick([1, 1, ["sympy.expression", expression(0)]], [number(), 0])]
 
@@ -335,7 +338,7 @@ class Generator:
             "lmfit.Parameters": lambda: [["lmfit.Parameter", *parameter()]],
             "pint.Unit": unit,
             "pint.Quantity": lambda: [pick(1.5, one()), ["pint.Unit", *unit()]],
-            "sympy.expression": lambda: [expression()],
+            "sympy.expression": lambda: [pick(expression(), expression(), collection())],
             "sympy.Matrix": matrix,
             "pd.dtype": lambda: [column()],
             "scipy.PPoly": piecewise,

@@ -38,12 +38,21 @@ def test_expressions_arrive_as_from_a_pickle():
         *(sympy.sin(10**6) + sympy.log(10**30), sympy.exp(sympy.pi * sympy.sqrt(163)), sympy.floor(x)),
         *(sympy.Eq(sympy.Function("f")(x), sympy.Abs(x)), x < 1, sympy.Heaviside(x), sympy.binomial(x, 2)),
         *(sympy.Matrix([[x, 1], [2, y]]).inv(), sympy.ImmutableMatrix([[x]]), sympy.Matrix(0, 3, [])),
+        *(sympy.solveset(x**2 - 2), sympy.linsolve([x + y - 3, x - y - 1], x, y), sympy.EmptySet),
+        *(
+            sympy.Poly(x**100 - 1),
+            sympy.Poly((x / 2 + y**2) ** 3 + x**9),
+            sympy.Poly(0, x, y),
+            sympy.Poly(x, domain="QQ"),
+        ),
     ]
     for value in values:
         expected, arrived = pickle.loads(pickle.dumps(value)), loads(dumps(value, (), is_result=True))
         assert (type(arrived), arrived, sympy.srepr(arrived)) == (type(expected), expected, sympy.srepr(expected))
     product = loads(dumps(sympy.factor(x**3 - 1), (), is_result=True))
     assert (sympy.expand(product), product.subs(x, 2)) == (x**3 - 1, 7)
+    roots = loads(dumps(sympy.FiniteSet(1, 2), (), is_result=True))
+    assert 2 in roots and roots & sympy.FiniteSet(2, 3) == sympy.FiniteSet(2)
 
 
 def test_other_objects_are_refused_without_advice_that_cannot_work():
@@ -52,7 +61,10 @@ def test_other_objects_are_refused_without_advice_that_cannot_work():
             return cls.known
 
     Interned.known = object.__new__(Interned)
-    for value in sympy.Poly(x), sympy.Integral(x, x) + 1, sympy.Function("load")(x), sympy.Symbol("a(b)"):
+    for value in (
+        *(sympy.Integral(x, x) + 1, sympy.Function("load")(x), sympy.Symbol("a(b)")),
+        *(sympy.Poly(x * y, x), sympy.Poly(sympy.sin(x)), sympy.Interval(0, 1), sympy.FiniteSet(sympy.FiniteSet(1))),
+    ):
         with pytest.raises(Unsupported):
             dumps(value, ())
         assert types_to_admit(value, (), (), ()) == ([], [])
@@ -83,6 +95,15 @@ def test_other_objects_are_refused_without_advice_that_cannot_work():
         ["Add", X, ["sin", ["factorial", number(10**9)]]],
         ["Add", X, nested(25, lambda it: ["Mul", ["Pi"], ["Add", it, number(1)]], number(1))],
         nested(100, lambda it: ["sin", it], X),
+        ["FiniteSet", ["FiniteSet", X]],
+        ["FiniteSet", *map(number, range(300))],
+        ["Poly", "__import__('os')", [number(1)], X],
+        ["Poly", "ZZ", ["__import__('os')"], X],
+        ["Poly", "ZZ", [number(1, 2)], X],
+        ["Poly", "ZZ", [["Pow", number(2), number(99)]], X],
+        ["Poly", "ZZ", [number(1)], ["sin", X]],
+        ["Poly", "ZZ", [[number(1)]], X, X],
+        ["Poly", "ZZ", number(1)],
     ],
 )
 def test_forged_expression_is_rejected(tree):

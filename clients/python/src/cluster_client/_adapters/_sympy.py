@@ -1,4 +1,4 @@
-"""SymPy's expressions and matrices, rebuilt from a fixed set of classes without being evaluated.
+"""SymPy's expressions, matrices, polynomials and finite sets, rebuilt from fixed classes without being evaluated.
 
 An expression is one leaf node, whose tree consists of lists `[name of a class, part, …]`. No string in it reaches
 `sympify`, which would run it as code.
@@ -9,7 +9,7 @@ from __future__ import annotations
 import copy
 import math
 import re
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from typing import Any, NamedTuple
 
 import sympy
@@ -30,6 +30,7 @@ _STRUCTURES = "Add Mul Pow Piecewise Equality Unequality LessThan StrictLessThan
 _CLASSES = {name: getattr(sympy, name) for name in f"{_SLOW_GROWING} {_FAST_GROWING} {_STRUCTURES}".split()}
 _FAST = frozenset(_CLASSES[name] for name in _FAST_GROWING.split())
 _MATRICES = {it.__name__: it for it in (sympy.MutableDenseMatrix, sympy.ImmutableDenseMatrix)}
+_DOMAINS = {"ZZ": sympy.ZZ, "QQ": sympy.QQ}
 
 # `lambdify` puts names into Python source. Without brackets, dots and quotes, a symbol cannot be a call there, and a
 # function of one letter cannot be one such as `exec`.
@@ -43,6 +44,9 @@ _MAX_OPERAND_BITS = 1 << 10
 #: The limit on a power with a rational exponent, and on the precision and the exponent of a float.
 _MAX_BITS = 1 << 20
 _MAX_DEPTH = 60
+#: The members of a set are compared in pairs if a device gives them one hash.
+_MAX_MEMBERS = 256
+_MAX_GENERATORS = 16
 #: About the bytes that an object of SymPy takes.
 _NODE_WORK = 256
 
@@ -87,9 +91,20 @@ def _tree_of(value: Any) -> list[Any]:
         return ["Function", kind.__name__, *map(_tree_of, value.args)]
     if _CONSTANTS.get(kind.__name__) is value:
         return [kind.__name__]
+    if kind is sympy.FiniteSet or value is sympy.EmptySet:
+        return ["FiniteSet", *map(_tree_of, value.args)]
+    if kind is sympy.Poly and value.domain in _DOMAINS.values():
+        coefficients = _coefficient_trees(value.rep.to_list(), value.domain)
+        return ["Poly", str(value.domain), coefficients, *map(_tree_of, value.gens)]
     if kind in (sympy.Tuple, ExprCondPair, _CLASSES.get(kind.__name__)):
         return [kind.__name__, *map(_tree_of, value.args)]
     raise Unsupported(f"is or contains SymPy's {kind.__name__}, which is not among the supported expressions")
+
+
+def _coefficient_trees(dense: Any, domain: Any) -> list[Any]:
+    if isinstance(dense, list):
+        return [_coefficient_trees(it, domain) for it in dense]
+    return _tree_of(domain.to_sympy(dense))
 
 
 def _built(tree: Any, spend: Callable[[int], None], depth: int = 0) -> _Built:
@@ -108,6 +123,13 @@ def _built(tree: Any, spend: Callable[[int], None], depth: int = 0) -> _Built:
             if not _FUNCTION_NAME.fullmatch(name):
                 raise ValueError("has an undefined function whose name is more than a letter and a number")
             return _Built(sympy.Function(name)(*(_built(it, spend, depth + 1).value for it in parts)), 0, None)
+        case ["FiniteSet" | "Poly" as name, *_] if depth:
+            raise ValueError(f"has a {name} as a part")
+        case ["FiniteSet", *parts]:
+            return _Built(_finite_set([_built(it, spend, 1).value for it in parts]), 0, None)
+        case ["Poly", str(domain), list(dense), *parts]:
+            generators = [_built(it, spend, 1).value for it in parts]
+            return _Built(_polynomial(_DOMAINS[domain], dense, generators, spend), 0, None)
         case [str(name)] if name in _CONSTANTS:
             return _Built(_CONSTANTS[name], 2, 0)
         case [str(name), *parts]:
@@ -137,6 +159,34 @@ def _symbol(name: str, facts: dict[str, Any]) -> Any:
     if not all(fact in _assume_defined and type(it) in (bool, type(None)) for fact, it in facts.items()):
         raise ValueError("has a symbol with an unknown assumption")
     return sympy.Symbol(name, **facts)
+
+
+def _finite_set(members: Sequence[Any]) -> Any:
+    if len(members) > _MAX_MEMBERS:
+        raise ValueError(f"is a set of more than {_MAX_MEMBERS} members")
+    if not members:
+        return sympy.EmptySet
+    value = sympy.Basic.__new__(sympy.FiniteSet, *members)  # The constructor would evaluate the members to sort them.
+    value._args_set = set(members)
+    return value
+
+
+def _polynomial(domain: Any, dense: list[Any], generators: Sequence[Any], spend: Callable[[int], None]) -> Any:
+    """`dense` has one level of lists for each generator. It spells out the zeros, so its size bounds the degrees."""
+    if len(generators) > _MAX_GENERATORS or not all(type(it) is sympy.Symbol for it in generators):
+        raise ValueError(f"is a polynomial whose generators are not at most {_MAX_GENERATORS} symbols")
+
+    def terms(part: Any, powers: tuple[int, ...]) -> Iterator[tuple[tuple[int, ...], Any]]:
+        match part:
+            case ["Rational", _, _] if len(powers) == len(generators):
+                yield powers, _built(part, spend, 1).value
+            case list() if len(powers) < len(generators):
+                for power, inner in enumerate(reversed(part)):
+                    yield from terms(inner, (*powers, power))
+            case _:
+                raise TypeError("a coefficient is malformed")
+
+    return sympy.Poly.from_dict(dict(terms(dense, ())), *generators, domain=domain)
 
 
 def _compound(name: str, parts: Sequence[_Built]) -> _Built:
