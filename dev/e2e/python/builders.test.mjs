@@ -31,7 +31,7 @@ for (const [name, node, env] of builders) {
   test(`${name} builds an identical bundle`, () => {
     using temporary = mkdtempDisposableSync(join(tmpdir(), 'python-bundle-'));
     const directory = temporary.path;
-    for (const input of ['node_modules', 'counting.wasm', 'interpreter.wasm', 'numpy-loops.wasm', 'numpy-loops-simd.wasm']) {
+    for (const input of ['node_modules', 'counting.wasm', 'interpreter.wasm', 'numpy-loops.wasm', 'numpy-loops-simd.wasm', 'translator.wasm']) {
       symlinkSync(join(inputs, input), join(directory, input));
     }
     const counts = readFileSync(join(inputs, 'counts.bin'));
