@@ -11,7 +11,7 @@ use anyhow::{Context, Result, bail, ensure};
 
 use crate::digest::hex_sha256;
 
-pub(crate) const OLDEST_BROWSERS: &str = include_str!("../../../shared/oldest-browsers.json");
+const OLDEST_BROWSERS: &str = include_str!("../../../shared/oldest-browsers.json");
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Asset {

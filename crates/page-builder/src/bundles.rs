@@ -1,8 +1,7 @@
 //! Runtime bundles (`*.pack`) for the languages other than JavaScript.
 //!
 //! A bundle is Brotli-compressed. It has the length of a script as eight digits, that script, which the sandbox runs
-//! (`worker-wasm/sandbox/trampoline/languages.js`), and data for it. The Pyodide bundle is slow to build, so it is
-//! cached by the hash of its sources.
+//! (`worker-wasm/sandbox/trampoline/languages.js`), and data for it.
 
 use std::fs;
 use std::path::Path;
@@ -12,6 +11,7 @@ use anyhow::Result;
 use build_pages::{Mode, NPM, python_client_modules};
 use sha2::{Digest, Sha256};
 
+use crate::cache::Inputs;
 use crate::compress::brotli;
 use crate::tools::{files_in, read, run};
 use crate::{interpreter, numpy_loops};
@@ -26,13 +26,18 @@ const PYTHON_QUALITY: &str = "9";
 pub(crate) type RuntimeBundle = (&'static str, Vec<u8>);
 
 /// Builds the bundles, or takes them from the cache in `target`.
-pub(crate) fn make(root: &Path, target: &Path, mode: Mode) -> Result<Vec<RuntimeBundle>> {
+pub(crate) fn make(
+    root: &Path,
+    target: &Path,
+    mode: Mode,
+    common: &Inputs,
+) -> Result<Vec<RuntimeBundle>> {
     let languages = root.join(LANGUAGES);
     let mut bundles = vec![("wasm.pack", wasm(&languages.join("wasm"), mode)?)];
     if has_node() {
         build_pages::check_node_version().map_err(anyhow::Error::msg)?;
         let directory = target.join("python");
-        let bundle = python(root, &directory)?;
+        let bundle = python(root, &directory, common)?;
         bundles.push(("python.pack", bundle));
     } else {
         println!(
@@ -72,32 +77,34 @@ fn has_node() -> bool {
 }
 
 /// Builds the Pyodide bundle in `directory`, which also caches it.
-fn python(root: &Path, directory: &Path) -> Result<Vec<u8>> {
+fn python(root: &Path, directory: &Path, common: &Inputs) -> Result<Vec<u8>> {
     let sources = root.join(LANGUAGES).join("python");
-    let client_modules = python_client_modules(root)?;
     fs::create_dir_all(directory)?;
-    let libraries = numpy_loops::compile(&sources.join("numpy-loops"), directory)?;
-    let mut hash = Sha256::new();
-    for path in files_in(&sources)?
-        .iter()
-        .chain(&client_modules)
-        .chain(&libraries)
-        .chain(&interpreter::inputs(root, &sources)?)
-    {
-        hash.update(Sha256::digest(read(path)?));
-    }
-    // The cache is a single file, which each new bundle overwrites. It starts with the hash of the bundle's sources,
-    // which shows whether it is up to date.
-    let key = hash.finalize().to_vec();
-    let cached = directory.join(format!("quality-{PYTHON_QUALITY}.cached"));
-    if let Some(bundle) = fs::read(&cached).unwrap_or_default().strip_prefix(&key[..]) {
-        return Ok(bundle.to_vec());
-    }
-    println!("preparing Python");
-    for name in ["package.json", "package-lock.json"] {
-        fs::copy(sources.join(name), directory.join(name))?;
-    }
-    let install = [
+    install_pyodide(&sources, directory, common)?;
+    let libraries = numpy_loops::compile(&sources.join("numpy-loops"), directory, common)?;
+    let modules = interpreter::build(root, &sources, directory, common)?;
+    let client_modules = python_client_modules(root)?;
+    let files = [
+        &files_in(&sources)?[..],
+        &libraries,
+        &modules,
+        &client_modules,
+    ]
+    .concat();
+    let bundle = [directory.join("python.pack")];
+    let inputs = common.with_files(&files)?;
+    inputs.cached(&directory.join("python.stamp"), &bundle, || {
+        println!("preparing Python");
+        let mut prepare = Command::new("node");
+        prepare.arg(sources.join("prepare.mjs")).arg(directory);
+        run(prepare.arg(PYTHON_QUALITY).args(&client_modules))
+    })?;
+    read(&bundle[0])
+}
+
+fn install_pyodide(sources: &Path, directory: &Path, common: &Inputs) -> Result<()> {
+    const MANIFESTS: [&str; 2] = ["package.json", "package-lock.json"];
+    const INSTALL: [&str; 6] = [
         "ci",
         "--ignore-scripts",
         "--no-audit",
@@ -105,16 +112,14 @@ fn python(root: &Path, directory: &Path) -> Result<Vec<u8>> {
         "--loglevel=error",
         "--cache=npm-cache",
     ];
-    run(Command::new(NPM).args(install).current_dir(directory))?;
-    interpreter::build(root, &sources, directory)?;
-    let mut prepare = Command::new("node");
-    prepare.arg(sources.join("prepare.mjs")).arg(directory);
-    run(prepare.arg(PYTHON_QUALITY).args(client_modules))?;
-    let made = directory.join("python.pack");
-    let bundle = read(&made)?;
-    fs::write(&made, [key.as_slice(), &bundle].concat())?;
-    fs::rename(&made, &cached)?;
-    Ok(bundle)
+    let inputs = common.with_files(&MANIFESTS.map(|name| sources.join(name)))?;
+    let package = directory.join("node_modules/pyodide");
+    inputs.cached(&directory.join("pyodide.stamp"), &[package], || {
+        for name in MANIFESTS {
+            fs::copy(sources.join(name), directory.join(name))?;
+        }
+        run(Command::new(NPM).args(INSTALL).current_dir(directory))
+    })
 }
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! The output directory: writing it, the size budgets, and the stamp that skips an unchanged build.
+//! The output directory: writing it, and the size budgets.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -6,12 +6,10 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, ensure};
 use build_pages::Mode;
-use sha2::{Digest, Sha256};
 
-use crate::assets::{Assets, OLDEST_BROWSERS, Page};
+use crate::assets::{Assets, Page};
 use crate::bundles::RuntimeBundle;
 use crate::compress::brotli;
-use crate::digest::hex_sha256;
 use crate::licences;
 use crate::sources::EDITOR;
 
@@ -104,97 +102,6 @@ fn remove(directory: &Path) -> Result<()> {
     Ok(())
 }
 
-/// A hash of a build's inputs, stored next to the compiled modules after a successful build.
-#[derive(Debug)]
-pub(crate) struct Stamp {
-    file: PathBuf,
-    inputs: String,
-}
-
-impl Stamp {
-    /// Hashes the modules, bundles and page sources, and the builder code that turns them into `dist`.
-    pub(crate) fn of(
-        programs: &[(&str, PathBuf)],
-        bundles: &[RuntimeBundle],
-        licences: &str,
-        root: &Path,
-        dist: &Path,
-        mode: Mode,
-    ) -> Result<Self> {
-        let (_, first) = programs.first().context("there are programs to stamp")?;
-        let mut hash = Sha256::new();
-        hash.update(mode.name());
-        for code in [
-            include_str!("assets.rs"),
-            include_str!("bind.rs"),
-            include_str!("compact.rs"),
-            include_str!("compress.rs"),
-            include_str!("dist.rs"),
-            include_str!("gallery.rs"),
-            licences,
-            OLDEST_BROWSERS,
-            include_str!("sources.rs"),
-        ] {
-            hash.update(Sha256::digest(code));
-        }
-        for (name, bundle) in bundles {
-            hash.update(name);
-            hash.update(Sha256::digest(bundle));
-        }
-        let programs = programs.iter().map(|(_, file)| file.clone());
-        for file in programs.chain(crate::sources::files(root)?) {
-            hash.update(Sha256::digest(
-                file.file_name().unwrap_or_default().as_encoded_bytes(),
-            ));
-            let bytes = fs::read(&file).with_context(|| file.display().to_string())?;
-            hash.update(Sha256::digest(bytes));
-        }
-        let hash = hash.finalize();
-        // The same modules may be built into several output directories, so each has its own stamp.
-        let directory = hex_sha256(dist.as_os_str().as_encoded_bytes());
-        Ok(Self {
-            file: first.with_file_name(format!("dist-{}.stamp", &directory[..8])),
-            inputs: hash.iter().map(|byte| format!("{byte:02x}")).collect(),
-        })
-    }
-
-    /// Whether `dist` was built from these inputs and has not changed since.
-    pub(crate) fn matches(&self, dist: &Path) -> Result<bool> {
-        let Ok(saved) = fs::read_to_string(&self.file) else {
-            return Ok(false);
-        };
-        Ok(saved == self.text(dist)?)
-    }
-
-    /// Records that `dist` was built from these inputs.
-    pub(crate) fn save(&self, dist: &Path) -> Result<()> {
-        Ok(fs::write(&self.file, self.text(dist)?)?)
-    }
-
-    fn text(&self, dist: &Path) -> Result<String> {
-        let mut listing = listing(dist)?;
-        listing.sort();
-        Ok(format!("{}\n{}", self.inputs, listing.join("\n")))
-    }
-}
-
-/// Lists the files in `dist` with their hashes; empty if it does not exist.
-fn listing(dist: &Path) -> Result<Vec<String>> {
-    let Ok(entries) = fs::read_dir(dist) else {
-        return Ok(Vec::new());
-    };
-    let line = |path: PathBuf| {
-        let bytes = if path.is_file() {
-            fs::read(&path)?
-        } else {
-            Vec::new()
-        };
-        let hash = Sha256::digest(bytes);
-        Ok(format!("{} {:02x?}", path.display(), &hash[..8]))
-    };
-    entries.map(|entry| line(entry?.path())).collect()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -224,23 +131,6 @@ mod tests {
         check_budgets(&pages, &sizes(400_000, 100_000), strict).unwrap_err();
         check_budgets(&pages, &sizes(100_000, 480_000), strict).unwrap_err();
         check_budgets(&pages, &sizes(900_000, 900_000), Mode::Small).unwrap();
-    }
-
-    #[test]
-    fn stamp_detects_a_changed_output_directory() {
-        let directory = tempfile::tempdir().unwrap();
-        let dist = directory.path().join("dist");
-        fs::create_dir(&dist).unwrap();
-        fs::write(dist.join("page.html"), "1").unwrap();
-        let stamp = Stamp {
-            file: directory.path().join("stamp"),
-            inputs: "inputs".into(),
-        };
-        assert!(!stamp.matches(&dist).unwrap(), "no stamp was left");
-        stamp.save(&dist).unwrap();
-        assert!(stamp.matches(&dist).unwrap());
-        fs::write(dist.join("page.html"), "2").unwrap();
-        assert!(!stamp.matches(&dist).unwrap(), "a file was changed");
     }
 
     #[test]

@@ -20,19 +20,23 @@ use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 use build_pages::{WASM_FEATURES, WASM_TARGET};
-use sha2::{Digest, Sha256};
 
+use crate::cache::Inputs;
 use crate::digest::hex_sha256;
-use crate::tools::{files_in, read, run, rustc};
+use crate::tools::{read, run, rustc};
 use module::Module;
 
-/// The scripts in the runtime's directory on which the module depends.
-const SCRIPTS: [&str; 11] = [
+/// What the module depends on in the runtime's directory.
+const SOURCES: [&str; 15] = [
+    "compiler/Cargo.toml",
+    "compiler/src",
+    "fast-loop/src",
     "guard.mjs",
     "high-addresses.mjs",
     "internals.mjs",
     "linking.mjs",
     "loader.mjs",
+    "package-lock.json",
     "pauses.mjs",
     "stack-guards.mjs",
     "start.js",
@@ -58,38 +62,29 @@ const FLAGS: [&str; 11] = [
     "-Clink-arg=--export=__data_end",
 ];
 
-/// Returns the files from which the module is made. `sources` is the runtime's directory.
-pub(crate) fn inputs(root: &Path, sources: &Path) -> Result<Vec<PathBuf>> {
-    let own = root.join("crates/page-builder/src/interpreter");
-    let mut paths = SCRIPTS.map(|name| sources.join(name)).to_vec();
-    paths.extend(files_in(&sources.join("fast-loop/src"))?);
-    paths.extend(files_in(&sources.join("compiler/src"))?);
-    paths.extend([sources.join("compiler/Cargo.toml"), root.join("Cargo.lock")]);
-    paths.extend(files_in(&own)?);
-    paths.push(own.with_extension("rs"));
-    Ok(paths)
+/// Writes `interpreter.wasm` and `translator.wasm` into `directory`, which has Pyodide in its `node_modules`, unless
+/// they are up to date. Returns their paths. `sources` is the runtime's directory.
+pub(crate) fn build(
+    root: &Path,
+    sources: &Path,
+    directory: &Path,
+    common: &Inputs,
+) -> Result<[PathBuf; 2]> {
+    let modules = ["interpreter.wasm", "translator.wasm"].map(|name| directory.join(name));
+    let inputs = common.with_files(&SOURCES.map(|name| sources.join(name)))?;
+    inputs.cached(&directory.join("interpreter.stamp"), &modules, || {
+        build_modules(root, sources, directory)
+    })?;
+    Ok(modules)
 }
 
-/// Writes `interpreter.wasm` and `translator.wasm` into `directory`, which has Pyodide in its `node_modules`, unless
-/// they are up to date.
-pub(crate) fn build(root: &Path, sources: &Path, directory: &Path) -> Result<()> {
+fn build_modules(root: &Path, sources: &Path, directory: &Path) -> Result<()> {
     let original = read(&directory.join("node_modules/pyodide/pyodide.asm.wasm"))?;
     ensure!(
         hex_sha256(&original) == pinned::SHA256,
         "the crate fast-loop was written for another build of Pyodide: follow \"Upgrading Pyodide\" in \
          clients/python/docs/DEVELOPMENT.md"
     );
-    let mut hash = Sha256::new_with_prefix(rustc().arg("--version").output()?.stdout);
-    hash.update(WASM_FEATURES.concat());
-    for path in inputs(root, sources)? {
-        hash.update(Sha256::digest(read(&path)?));
-    }
-    let (key, stamp) = (hash.finalize(), directory.join("interpreter.stamp"));
-    if fs::read(&stamp).is_ok_and(|it| it == key[..]) {
-        return Ok(());
-    }
-    // An interrupted build must not pass for the one before.
-    fs::write(&stamp, "")?;
     let node = |script: &str| {
         let mut node = Command::new("node");
         node.arg(sources.join(script)).arg(directory);
@@ -121,7 +116,7 @@ pub(crate) fn build(root: &Path, sources: &Path, directory: &Path) -> Result<()>
     inlining::inline_frequent_calls(&mut module);
     direct_calls::isolate_indirect_calls(&mut module, linked.interpreter)?;
     fs::write(directory.join("interpreter.wasm"), module.encode()?)?;
-    Ok(fs::write(stamp, key)?)
+    Ok(())
 }
 
 /// Returns the environment variables from which `cpython.rs` takes the addresses of Pyodide's data.

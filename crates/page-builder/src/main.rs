@@ -11,6 +11,7 @@
 mod assets;
 mod bind;
 mod bundles;
+mod cache;
 mod compact;
 mod compile;
 mod compress;
@@ -28,6 +29,9 @@ use std::path::Path;
 
 use anyhow::{Context, Result, bail};
 use build_pages::Mode;
+
+use cache::Inputs;
+use digest::hex_sha256;
 
 /// Builds the pages, unless they are up to date.
 fn main() -> Result<()> {
@@ -48,22 +52,30 @@ fn main() -> Result<()> {
 fn build(root: &Path, target: &Path, dist: &Path, mode: Mode) -> Result<()> {
     let programs = compile::programs(root, target, mode)?;
     let math = root.join(sources::MATH_FILE);
-    let bundles = bundles::make(root, target, mode)?;
+    let common = Inputs::common(root)?;
+    let bundles = bundles::make(root, target, mode, &common)?;
+    let runtimes = bundles::version(&bundles);
     let licences = licences::render(root)?;
-    let modules = [&programs[..], &[("math", math.clone())]].concat();
-    let stamp = dist::Stamp::of(&modules, &bundles, &licences, root, dist, mode)?;
-    if stamp.matches(dist)? {
-        println!("{} is up to date", dist.display());
-        return Ok(());
-    }
-    let mut assets = sources::collect(root, &bundles::version(&bundles))?;
-    for (name, file) in &programs {
-        bind::add_program(name, file, &mut assets, &target.join("bound"))?;
-    }
-    let pages = sources::pages(root, &mut assets, &licences, &std::fs::read(math)?)?;
-    let sizes = dist::write(dist, &pages, &mut assets, &bundles, mode)?;
-    if mode != Mode::Quick {
-        dist::check_budgets(&pages, &sizes, mode)?;
-    }
-    stamp.save(dist)
+
+    let mut files = sources::files(root)?;
+    files.extend(programs.iter().map(|(_, file)| file.clone()));
+    files.push(math.clone());
+    let inputs = common.with(mode.name()).with(&runtimes).with(&licences);
+    // The same modules may be built into several output directories, so each has its own stamp.
+    let directory = hex_sha256(dist.as_os_str().as_encoded_bytes());
+    let stamp = target.join(format!("dist-{}.stamp", &directory[..8]));
+    inputs
+        .with_files(&files)?
+        .cached(&stamp, &[dist.into()], || {
+            let mut assets = sources::collect(root, &runtimes)?;
+            for (name, file) in &programs {
+                bind::add_program(name, file, &mut assets, &target.join("bound"))?;
+            }
+            let pages = sources::pages(root, &mut assets, &licences, &tools::read(&math)?)?;
+            let sizes = dist::write(dist, &pages, &mut assets, &bundles, mode)?;
+            if mode != Mode::Quick {
+                dist::check_budgets(&pages, &sizes, mode)?;
+            }
+            Ok(())
+        })
 }

@@ -3,14 +3,13 @@
 //! rustc is called directly. The crate has no dependencies, and needs flags and optimisation that no cargo profile of
 //! the pages has.
 
-use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
 use build_pages::{WASM_FEATURES, WASM_TARGET};
-use sha2::{Digest, Sha256};
 
-use crate::tools::{files_in, run, rustc};
+use crate::cache::Inputs;
+use crate::tools::{run, rustc};
 
 /// The file name and the target feature of each library.
 const VARIANTS: [(&str, &str); 2] = [
@@ -36,37 +35,24 @@ const FLAGS: [&str; 12] = [
 ];
 
 /// Compiles the crate at `root` into `directory`, unless that is up to date. Returns the libraries' paths.
-pub(crate) fn compile(root: &Path, directory: &Path) -> Result<[PathBuf; 2]> {
+pub(crate) fn compile(root: &Path, directory: &Path, common: &Inputs) -> Result<[PathBuf; 2]> {
     let libraries = VARIANTS.map(|(name, _)| directory.join(name));
-    let stamp = directory.join("numpy-loops.stamp");
-    let inputs = inputs(&root.join("src"))?;
-    if fs::read(&stamp).is_ok_and(|it| it == inputs) && libraries.iter().all(|it| it.is_file()) {
-        return Ok(libraries);
-    }
-    // An interrupted build must not pass for the one before.
-    fs::write(&stamp, "")?;
-    for (library, (_, feature)) in libraries.iter().zip(VARIANTS) {
-        let mut command = rustc();
-        command
-            // The relative path keeps the build machine's directories out of the library.
-            .current_dir(root)
-            .args(["src/lib.rs", "--target", WASM_TARGET])
-            .args(FLAGS)
-            .args(WASM_FEATURES)
-            .arg(format!("-Ctarget-feature={feature}"))
-            .arg("-o")
-            .arg(std::path::absolute(library)?);
-        run(&mut command).context("numpy-loops cannot be compiled")?;
-    }
-    fs::write(stamp, inputs)?;
+    let inputs = common.with_files(&[root.join("src")])?;
+    inputs.cached(&directory.join("numpy-loops.stamp"), &libraries, || {
+        for (library, (_, feature)) in libraries.iter().zip(VARIANTS) {
+            let mut command = rustc();
+            command
+                // The relative path keeps the build machine's directories out of the library.
+                .current_dir(root)
+                .args(["src/lib.rs", "--target", WASM_TARGET])
+                .args(FLAGS)
+                .args(WASM_FEATURES)
+                .arg(format!("-Ctarget-feature={feature}"))
+                .arg("-o")
+                .arg(std::path::absolute(library)?);
+            run(&mut command).context("numpy-loops cannot be compiled")?;
+        }
+        Ok(())
+    })?;
     Ok(libraries)
-}
-
-/// A hash of the flags and of the files in `sources`.
-fn inputs(sources: &Path) -> Result<Vec<u8>> {
-    let mut hash = Sha256::new_with_prefix(format!("{VARIANTS:?}{FLAGS:?}{WASM_FEATURES:?}"));
-    for path in files_in(sources)? {
-        hash.update(Sha256::digest(fs::read(path)?));
-    }
-    Ok(hash.finalize().to_vec())
 }

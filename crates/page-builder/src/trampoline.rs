@@ -13,6 +13,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, Result, ensure};
 
 use crate::compact::{Syntax, compact};
+use crate::tools::files_below;
 use module::Module;
 
 /// The layers from the bottom up. A module may import from its own and from lower ones.
@@ -25,16 +26,8 @@ const MAIN: &str = "main.js";
 
 /// Lists the modules below `directory`, in a stable order.
 pub(crate) fn files(directory: &Path) -> Result<Vec<PathBuf>> {
-    let mut found = Vec::new();
-    for entry in fs::read_dir(directory).with_context(|| directory.display().to_string())? {
-        let path = entry?.path();
-        if path.is_dir() {
-            found.extend(files(&path)?);
-        } else if path.extension().is_some_and(|it| it == "js") {
-            found.push(path);
-        }
-    }
-    found.sort();
+    let mut found = files_below(directory)?;
+    found.retain(|path| path.extension().is_some_and(|it| it == "js"));
     Ok(found)
 }
 

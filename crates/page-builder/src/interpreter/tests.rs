@@ -6,6 +6,7 @@ use devenv::artifacts::{root, target_dir};
 use wasm_encoder::ExportKind;
 
 use super::*;
+use crate::tools::files_in;
 
 mod compiler;
 
