@@ -1,5 +1,6 @@
 // Tests of the loops that the Python runtime puts into NumPy.
 import assert from 'node:assert/strict';
+import { env } from 'node:process';
 import { test } from 'node:test';
 import { job, nativeResult, numpyFromPypi, program, startExecutor, wheels } from './executor.mjs';
 import { assertSweep } from './sweep.mjs';
@@ -12,8 +13,17 @@ const cache = await first.compile(job('import numpy.random', { files }));
 async function assertSameBits({ call }, installed = files) {
   const result = await call(job(program('same_bits.py'), { files: installed }));
   assert.deepEqual(result.different, [], JSON.stringify(result));
-  assert.equal(result.hooks, 5);
+  assert.equal(result.hooks, 6);
   assert.ok(result.cases > 15000);
+}
+
+/** `PYTHON_SEEDS` asks for more calls. */
+async function assertSameWithoutFronts({ call }, installed = files) {
+  const seeds = Number(env.PYTHON_SEEDS ?? 4000);
+  const result = await call(job(program('dispatch.py'), { files: installed, args: { seeds } }));
+  assert.deepEqual(result.different, [], JSON.stringify(result));
+  assert.equal(Object.keys(result.handled).length, 5);
+  for (const [form, count] of Object.entries(result.handled)) assert.ok(count > seeds / 200, `${form}: ${count}`);
 }
 
 /** Compares a group of `integers.py` with this machine. Only an expression with a library's integers may fail instead. */
@@ -27,6 +37,8 @@ async function assertNativeIntegers({ call }, group, installed = files) {
 }
 
 test('the replaced NumPy loops give bit-identical results', () => assertSameBits(first));
+
+test('random calls of ufuncs have the same outcomes without their fronts', () => assertSameWithoutFronts(first));
 
 test('the loops give bit-identical results without SIMD', async (t) => {
   const validate = t.mock.method(WebAssembly, 'validate', () => false);
@@ -82,6 +94,7 @@ test("NumPy's own browser wheel gets all hooks", async () => {
   const executor = await startExecutor();
   assert.deepEqual(await executor.call(job(program('overflow.py'), { files: installed })), []);
   await assertNativeIntegers(executor, 'numpy', installed);
+  await assertSameWithoutFronts(executor, installed);
   // This build raises by itself for the Cholesky factor of a matrix with NaN, where native wheels return NaN.
   const unlikeNative = await executor.call(job(program('linalg_errors.py'), { files: installed }));
   assert.deepEqual(unlikeNative.filter((name) => !name.includes('cholesky, NaN:')), []);

@@ -5,6 +5,7 @@ import sys
 import warnings
 from collections.abc import Callable
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 from . import overflow
@@ -55,7 +56,7 @@ def install(numpy: Any) -> None:
     if _apply(_overflow_hooks, numpy):
         einsum = numpy._core.einsumfunc
         einsum.c_einsum = _checked_einsum(numpy, einsum.c_einsum)
-        for group in _product_hooks, _elementwise_hooks, _extreme_hooks, _sort_hooks:
+        for group in _product_hooks, _elementwise_hooks, _extreme_hooks, _sort_hooks, _dispatch_hooks:
             _apply(group, numpy)
     else:
         version = getattr(numpy, '__version__', 'without a version')
@@ -157,6 +158,20 @@ def _extreme_hooks(numpy: Any) -> list[Hook]:
 def _sort_hooks(numpy: Any) -> list[Hook]:
     api = c_api(numpy)
     return [('hook_sort', api, numpy.dtype(code)) for code in 'iIlLqQfd']
+
+
+def _dispatch_hooks(numpy: Any) -> list[Hook]:
+    """These come last, because the fronts remember the loops."""
+    core = numpy._core._multiarray_umath
+    objects = SimpleNamespace(
+        ndarray=numpy.ndarray,
+        dtypes=tuple(map(numpy.dtype, '?lqd')),
+        no_value=numpy._NoValue,
+        reduce_parameters=('array', 'axis', 'dtype', 'out', 'keepdims', 'initial', 'where'),
+    )
+    ufuncs = dict.fromkeys(it for it in vars(core).values() if isinstance(it, numpy.ufunc))
+    calls: list[Hook] = [('hook_call', it) for it in ufuncs if it.signature is None or it is core.matmul]
+    return [*calls, ('hook_dispatch', c_api(numpy), _pointer_in(core._UFUNC_API), objects, numpy.ufunc.reduce)]
 
 
 def _checked_einsum(numpy: Any, c_einsum: Callable[..., Any]) -> Callable[..., Any]:

@@ -23,6 +23,23 @@ pub(crate) mod number {
     pub(crate) const CDOUBLE: c_int = 15;
 }
 
+/// The flags of an array.
+pub(crate) mod flag {
+    use core::ffi::c_int;
+
+    pub(crate) const C_CONTIGUOUS: c_int = 1;
+    pub(crate) const F_CONTIGUOUS: c_int = 1 << 1;
+    pub(crate) const ALIGNED: c_int = 1 << 8;
+    pub(crate) const WRITEABLE: c_int = 1 << 10;
+    pub(crate) const WARNS_ON_WRITE: c_int = 1 << 31;
+}
+
+/// `PY_VECTORCALL_ARGUMENTS_OFFSET`, a flag in the number of arguments.
+pub(crate) const HAS_SPARE_SLOT: usize = 1 << (usize::BITS - 1);
+/// Flags of a [`Definition`].
+pub(crate) const METH_KEYWORDS: c_int = 0x02;
+pub(crate) const METH_FASTCALL: c_int = 0x80;
+
 /// A mutable static.
 pub(crate) struct Global<T>(pub(crate) Cell<T>);
 
@@ -49,7 +66,9 @@ pub(crate) struct Type {
     _size: isize,
     pub(crate) name: *const c_char,
     pub(crate) instance_size: usize,
-    _other: [usize; 7],
+    _item_size_and_deallocator: [usize; 2],
+    pub(crate) vectorcall_offset: usize,
+    _other: [usize; 4],
     pub(crate) number_methods: *mut Operators,
     _sequence_methods: usize,
     pub(crate) mapping_methods: *mut MappingMethods,
@@ -86,6 +105,23 @@ pub(crate) struct MappingMethods {
     pub(crate) subscript: Function,
 }
 
+/// `PyMethodDef`.
+#[repr(C)]
+pub(crate) struct Definition {
+    pub(crate) name: *const c_char,
+    pub(crate) function: Function,
+    pub(crate) flags: c_int,
+}
+
+/// The start of `PyMethodDescrObject`.
+#[repr(C)]
+pub(crate) struct MethodDescriptor {
+    pub(crate) head: Object,
+    pub(crate) owner: *mut Type,
+    _names: [usize; 2],
+    pub(crate) definition: *mut Definition,
+}
+
 /// The start of `PyThreadState`.
 #[repr(C)]
 pub(crate) struct ThreadState {
@@ -118,7 +154,8 @@ pub(crate) struct Array {
     pub(crate) data: *mut u8,
     pub(crate) rank: c_int,
     pub(crate) shape: *const usize,
-    _strides_and_base: [usize; 2],
+    pub(crate) strides: *const isize,
+    _base: usize,
     pub(crate) dtype: *const Dtype,
     pub(crate) flags: c_int,
 }
@@ -182,7 +219,7 @@ pub(crate) struct Ufunc {
 #[repr(C)]
 pub(crate) struct ArrayMethod {
     pub(crate) head: Object,
-    _name: *const c_char,
+    pub(crate) name: *const c_char,
     pub(crate) inputs: c_int,
     pub(crate) outputs: c_int,
     /// For a cast, the strictest `NPY_CASTING` that allows it.
@@ -234,7 +271,9 @@ unsafe extern "C" {
     pub(crate) static mut PyTuple_Type: Type;
     pub(crate) static mut PyType_Type: Type;
     pub(crate) static mut PyUnicode_Type: Type;
+    pub(crate) static mut _Py_FalseStruct: Object;
     pub(crate) static mut _Py_NoneStruct: Object;
+    pub(crate) static mut _Py_TrueStruct: Object;
 }
 
 #[link(wasm_import_module = "env")]
@@ -285,6 +324,8 @@ unsafe extern "C" {
     pub(crate) fn PySequence_List(sequence: *mut Object) -> *mut Object;
     pub(crate) fn PyThreadState_GetUnchecked() -> *const ThreadState;
     pub(crate) fn PyTuple_GetItem(tuple: *mut Object, index: isize) -> *mut Object;
+    pub(crate) fn PyTuple_New(size: isize) -> *mut Object;
+    pub(crate) fn PyTuple_SetItem(tuple: *mut Object, index: isize, item: *mut Object) -> c_int;
     pub(crate) fn PyTuple_Size(tuple: *mut Object) -> isize;
     pub(crate) fn PyType_FromSpecWithBases(
         specification: *const c_void,

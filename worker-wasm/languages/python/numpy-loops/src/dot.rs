@@ -3,44 +3,28 @@
 //! Without BLAS, NumPy computes these one element at a time, with no loop that could be replaced. So the C function in
 //! their method definitions is exchanged, which reaches every reference to them.
 
-use core::ffi::{CStr, c_char, c_int};
+use core::ffi::{CStr, c_int};
 use core::mem::transmute;
 use core::ptr::{null, null_mut};
 
+use crate::abi::flag::C_CONTIGUOUS;
 use crate::abi::number::{CDOUBLE, CFLOAT, DOUBLE, FLOAT};
-use crate::abi::{self, Array, Function, Global, Object, Type};
+use crate::abi::{
+    self, Array, Definition, Function, Global, METH_FASTCALL, METH_KEYWORDS, MethodDescriptor,
+    Object, Type,
+};
 
 type Positional = unsafe extern "C" fn(*mut Object, *const *mut Object, usize) -> *mut Object;
 type WithKeywords =
     unsafe extern "C" fn(*mut Object, *const *mut Object, usize, *mut Object) -> *mut Object;
 
-const METH_KEYWORDS: c_int = 0x02;
-const METH_FASTCALL: c_int = 0x80;
-const C_CONTIGUOUS: c_int = 1;
 /// Below this many multiplications, the overhead of a ufunc outweighs its speed.
 const MIN_MULTIPLICATIONS: u64 = 2000;
-
-/// `PyMethodDef`.
-#[repr(C)]
-struct Definition {
-    name: *const c_char,
-    function: Function,
-    flags: c_int,
-}
 
 /// The start of `PyCFunctionObject`.
 #[repr(C)]
 struct Builtin {
     head: Object,
-    definition: *mut Definition,
-}
-
-/// The start of `PyMethodDescrObject`.
-#[repr(C)]
-struct MethodDescriptor {
-    head: Object,
-    owner: *mut Type,
-    _names: [usize; 2],
     definition: *mut Definition,
 }
 

@@ -19,6 +19,7 @@ use crate::integers::{
 };
 use crate::number::Complex;
 use crate::overflow::{self, Integer};
+use crate::python::new_reference;
 use crate::{casts, elementwise, narrowing, product, promotion, scalars, sort};
 
 /// `NPY_METH_REQUIRES_PYAPI`: NumPy looks for an exception after the loop.
@@ -33,7 +34,7 @@ const DEFAULT_RESOLVER: usize = 39;
 const SET_ITEM_SLOT: usize = 6;
 
 /// Whether `object` has the type `name`, and its instances are as large as `T`.
-unsafe fn is<T>(object: &Object, name: &CStr) -> bool {
+pub(crate) unsafe fn is<T>(object: &Object, name: &CStr) -> bool {
     let class = &*object.class;
     CStr::from_ptr(class.name) == name && class.instance_size == size_of::<T>()
 }
@@ -47,18 +48,18 @@ unsafe fn is_method(method: &ArrayMethod, inputs: c_int) -> bool {
 }
 
 /// One loop of a ufunc, with each place from which NumPy may call it.
-struct Loop<'a> {
+pub(crate) struct Loop<'a> {
     ufunc: &'a Ufunc,
     position: usize,
     /// The type number of the output.
-    output: c_int,
-    method: *mut ArrayMethod,
+    pub(crate) output: c_int,
+    pub(crate) method: *mut ArrayMethod,
     cached: Option<*mut CachedLoop>,
 }
 
 impl<'a> Loop<'a> {
     /// Finds the first loop whose inputs all have `dtype`, unless its structures are not the expected ones.
-    unsafe fn find(ufunc: &'a Ufunc, dtype: &Dtype) -> Option<Self> {
+    pub(crate) unsafe fn find(ufunc: &'a Ufunc, dtype: &Dtype) -> Option<Self> {
         let (position, output) = position_of(ufunc, dtype)?;
         let method = method_of(ufunc, dtype)?;
         let is_extended = (*(*method).head.class).instance_size > size_of::<ArrayMethod>();
@@ -75,12 +76,12 @@ impl<'a> Loop<'a> {
         found.cached.is_none_or(is_copy).then_some(found)
     }
 
-    unsafe fn function(&self) -> Function {
+    pub(crate) unsafe fn function(&self) -> Function {
         *self.ufunc.loops.add(self.position)
     }
 
     /// The last argument of the function.
-    unsafe fn data(&self) -> Function {
+    pub(crate) unsafe fn data(&self) -> Function {
         if self.ufunc.data.is_null() {
             return ptr::null();
         }
@@ -98,10 +99,10 @@ impl<'a> Loop<'a> {
     }
 }
 
-/// The caller keeps `handler` alive.
+/// Keeps a reference for good.
 #[unsafe(no_mangle)]
-extern "C" fn set_overflow_handler(handler: *mut Object) {
-    overflow::HANDLER.0.set(handler);
+unsafe extern "C" fn set_overflow_handler(handler: *mut Object) {
+    overflow::HANDLER.0.set(new_reference(handler));
 }
 
 /// The loop of a ufunc, and the one for `ufunc.at` if NumPy has such.

@@ -3,7 +3,7 @@
 //! The crate is a shared library that works on the interpreter's memory. It computes the same bits whether it is
 //! compiled with SIMD or without, and has three interfaces:
 //!
-//! - `hooks`, for `numpy_hooks.py`. Each loop gives the bits of the one that it replaces.
+//! - `hooks` and `dispatch`, for `numpy_hooks.py`. Each function gives the bits of the one that it replaces.
 //! - `python`, `lookups`, `wrappers` and `operators`, for `switches.py`. They give the user's code 64-bit default integers.
 //! - `blas`, for `blas.js`. These routines round differently from the originals.
 //!
@@ -22,6 +22,7 @@ mod blas;
 mod blocked;
 mod casts;
 mod classes;
+mod dispatch;
 mod dot;
 mod elementwise;
 mod factorization;

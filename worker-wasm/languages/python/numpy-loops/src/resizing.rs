@@ -4,6 +4,7 @@ use core::ffi::c_int;
 use core::mem::transmute;
 use core::slice;
 
+use crate::abi::flag::{ALIGNED, C_CONTIGUOUS, F_CONTIGUOUS};
 use crate::abi::number::{LONG, LONGLONG};
 use crate::abi::{self, Array, Function, Object, Scalar};
 use crate::python::{call, new_reference, objects};
@@ -13,16 +14,13 @@ type NewLikeArray = unsafe extern "C" fn(*mut Object, c_int, *mut Object, c_int)
 /// The position of `PyArray_NewLikeArray` in NumPy's C API, and its argument `NPY_KEEPORDER`.
 const NEW_LIKE_ARRAY: usize = 277;
 const KEEP_ORDER: c_int = 2;
-/// Flags of an array: C or Fortran order, and alignment.
-const CONTIGUOUS: c_int = 0b11;
-const ALIGNED: c_int = 0x100;
 
 /// Returns the elements of a plain array of that type, if they are adjacent.
 unsafe fn elements<'a, T>(object: *mut Object, number: c_int) -> Option<&'a [T]> {
     let array = ((*object).class == objects().ndarray).then(|| &*object.cast::<Array>())?;
     let is_plain = array.dtype == objects().dtypes[number as usize].cast_const().cast()
         && array.rank > 0
-        && array.flags & CONTIGUOUS != 0
+        && array.flags & (C_CONTIGUOUS | F_CONTIGUOUS) != 0
         && array.flags & ALIGNED != 0;
     is_plain.then(|| {
         let count = slice::from_raw_parts(array.shape, array.rank as usize)

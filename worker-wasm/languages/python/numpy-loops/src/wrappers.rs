@@ -5,14 +5,12 @@ use core::ptr::{self, null_mut};
 use core::slice;
 
 use crate::abi::number::LONGLONG;
-use crate::abi::{self, Function, Object, Type};
+use crate::abi::{self, Function, HAS_SPARE_SLOT, Object, Type};
 use crate::classes::{self, Member, Slot, slot};
 use crate::kinds::{BOOLEAN, DEFAULT, SEQUENCE, UNKNOWN, WEAK, kind_of};
 use crate::python::{ask, call, new_reference, none, objects};
 use crate::resizing::widened;
 
-/// `PY_VECTORCALL_ARGUMENTS_OFFSET`, a flag in the number of arguments.
-const HAS_SPARE_SLOT: usize = 1 << (usize::BITS - 1);
 /// Values of `Widening` in `switches.py`.
 const NEVER: isize = 0;
 const UNLESS_INHERITED: isize = 1;
