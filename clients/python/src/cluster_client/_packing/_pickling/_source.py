@@ -124,7 +124,7 @@ def _moved_nodes(lines: Sequence[str], code: CodeType) -> list[_Function]:
     codes, wanted = _codes_in(text, 0), _normalized(code)
     return [
         node
-        for node, rewritten in zip(_functions(lines), _functions([text]))
+        for node, rewritten in zip(_functions("".join(lines)), _functions(text))
         if getattr(node, "name", "<lambda>") == code.co_name
         and any(_normalized(it) == wanted for it in codes.get((code.co_name, _begins(rewritten)), ()))
     ]
@@ -149,7 +149,7 @@ def _check_mismatch(name: str, file: str) -> None:
 
 def node_of(code: CodeType, lines: Sequence[str], *, is_certain: bool) -> _Function | None:
     """The definition of `code` in a text. Unless the text is certainly its source, they must compile to the same."""
-    found = [node for node in _functions(lines) if _begins(node) == code.co_firstlineno]
+    found = [node for node in _functions("".join(lines)) if _begins(node) == code.co_firstlineno]
     if code.co_name == "<lambda>":
         lambdas = [it for it in found if isinstance(it, ast.Lambda)]
         if is_certain and len(lambdas) == 1:
@@ -404,10 +404,9 @@ def parsed(text: str) -> ast.Module:
     return tree
 
 
-def _functions(lines: Sequence[str]) -> Iterator[ast.FunctionDef | ast.AsyncFunctionDef | ast.Lambda]:
-    for node in ast.walk(parsed("".join(lines))):
-        if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef | ast.Lambda):
-            yield node
+@lru_cache(maxsize=32)
+def _functions(text: str) -> list[_Function]:
+    return [node for node in ast.walk(parsed(text)) if isinstance(node, _Function)]
 
 
 def _begins(node: ast.FunctionDef | ast.AsyncFunctionDef | ast.Lambda | ast.ClassDef) -> int:
