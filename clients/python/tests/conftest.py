@@ -1,10 +1,12 @@
 """Fixtures: a server that fails on demand, and an executor on real devices where there are some."""
 
+import gc
 import importlib.metadata
 import importlib.util
 import os
 import shutil
 import subprocess
+import sys
 import warnings
 
 import pytest
@@ -14,6 +16,7 @@ from library import LIBRARY
 
 from cluster_client import ClusterExecutor
 from cluster_client._packing._pickling._modules import Needs
+from cluster_client._packing._pickling._own_modules import certainly_imported
 
 REAL = {"url": os.environ.get("CLUSTER_HOST"), "key": os.environ.get("CLIENT_API_KEY")}
 LOCAL_PACKAGES = {
@@ -40,6 +43,21 @@ def pytest_collection_modifyitems(items):
             item.add_marker(pytest.mark.skip(reason="needs a POSIX system"))
         if "PIP_NO_INDEX" in os.environ and item.get_closest_marker("package_index"):
             item.add_marker(pytest.mark.skip(reason="needs a package index"))
+
+
+def pytest_collection_finish():
+    """The test files import large libraries, whose objects each full garbage collection would visit again."""
+    gc.freeze()
+
+
+@pytest.fixture(autouse=True, scope="module")
+def _hide_other_test_files(request):
+    """Each new executor reads all of the program's imported modules, which takes seconds for a hundred test files."""
+    needed = certainly_imported([request.module.__name__])
+    with pytest.MonkeyPatch.context() as patch:
+        for name in [it for it in sys.modules if it.startswith("test_") and it not in needed]:
+            patch.delitem(sys.modules, name)
+        yield
 
 
 @pytest.fixture(autouse=True, scope="session")
