@@ -16,14 +16,14 @@ function layoutOf(contents) {
 
 /**
  * @param {string} code
- * @param {{ shared?: Contents, modules?: Contents, env?: Record<string, string> }} options `modules` has siblings and wheels
+ * @param {{ shared?: Contents, modules?: Contents, env?: Record<string, string>, settings?: object }} options `modules` has siblings and wheels
  */
-export function commandJob(code, { shared: others = {}, modules = {}, env = {} } = {}) {
+export function commandJob(code, { shared: others = {}, modules = {}, env = {}, settings = {} } = {}) {
   const shared = { ...others, 'script.py': code };
   const files = {
     ...modules,
     ...Object.fromEntries(Object.values(shared).map((content, number) => [`.cluster/files/${number}`, content])),
-    '.cluster/command.json': JSON.stringify({ argv0: 'script.py', cwd: '/work', env, okExit: [0], ...layoutOf(shared) }),
+    '.cluster/command.json': JSON.stringify({ argv0: 'script.py', cwd: '/work', env, okExit: [0], ...layoutOf(shared), ...settings }),
     '.cluster/paths.json': JSON.stringify(Object.fromEntries(Object.keys(shared).map((path, number) => [absolute(path), `.cluster/files/${number}`]))),
   };
   return job(code, { files, hasItems: true });

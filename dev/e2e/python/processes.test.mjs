@@ -296,3 +296,11 @@ def run():
   assert.deepEqual(replies, [second, first, second]);
   assert.equal(runtime.isSpent(), false);
 });
+
+test('a job that an earlier release has stored without `okExit` runs', async () => {
+  const stored = commandJob('import sys\nsys.exit(10)', { settings: { okExit: undefined } });
+  const run = await loadCommand(executor, stored);
+  executor.misses.length = 0;
+  assert.equal(run().exit, 10);
+  assert.ok(!executor.misses.includes('failedCommands '));
+});

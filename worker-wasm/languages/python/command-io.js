@@ -4,7 +4,7 @@
 /**
  * @typedef {{ size: number, bytes: () => Uint8Array }} CommandFile
  * @typedef {{ directories: string[], modified: Record<string, number> }} Layout
- * @typedef {Layout & { cwd: string, env: Record<string, string>, okExit: number[] }} CommandSettings
+ * @typedef {Layout & { cwd: string, env: Record<string, string>, okExit?: number[] }} CommandSettings
  */
 
 const COMMAND_FILE = '.cluster/command.json';
@@ -55,20 +55,6 @@ function writtenPaths({ FS }, changed) {
   }
   const isOfScript = (/** @type {string} */ path) => !path.startsWith('/~/.') && !INTERPRETER_PATHS.some((it) => `${path}/`.startsWith(`${it}/`));
   return [...nodes].filter(([path, node]) => FS.isFile(node.mode) && isOfScript(path)).map(([path]) => path);
-}
-
-/**
- * Tells `verdict` the directories that code lists, also compiled code, until the returned function is called.
- * @type {(python: Pyodide, verdict: Verdict) => () => void}
- */
-function watchListings({ FS }, verdict) {
-  const operations = FS.filesystems.MEMFS.ops_table.dir.node;
-  const { readdir } = operations;
-  operations.readdir = (/** @type {FileNode} */ directory) => {
-    verdict.lack('listed', FS.getPath(directory));
-    return readdir(directory);
-  };
-  return () => void (operations.readdir = readdir);
 }
 
 /** A standard stream's content, as a writer for Pyodide. */

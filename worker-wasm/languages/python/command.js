@@ -10,7 +10,6 @@
  * @property {boolean} [hasFinalizers] whether destroying the objects that are left could run code
  * @property {boolean} [hasUsedJavaScript]
  * @property {MadeImport[]} imports
- * @property {string[]} searched the directories that the import system has listed
  */
 /**
  * @typedef {object} PreparedProcess
@@ -42,7 +41,7 @@ class Command {
   /** @type {PreparedProcess | undefined} Absent if the next item needs a new image. */
   prepared;
   /** @type {Ending} */
-  ending = { imports: [], searched: [] };
+  ending = { imports: [] };
   /** The running item's arguments and seed, as JSON. */
   item = '';
   itemEntropy = seededByte;
@@ -188,11 +187,9 @@ class Command {
     this.writtenDictionaries.clear();
     streams.reset(own.get(line.stdin ?? '')?.bytes());
     const { verdict } = interpreter;
-    const stop = watchListings(python, verdict);
     entropy.source = this.itemEntropy = bytesFromSeed(seed);
     const [exit, misses] = verdict.watched(() => this.callScript(entry));
     entropy.source = seededByte;
-    stop();
     mapped.close();
     interpreter.writtenFiles.clear();
 
@@ -204,11 +201,8 @@ class Command {
         return `!${JSON.stringify([`OutputTooLarge: the script printed more than ${MAX_STREAM_BYTES >> 20} MiB; check it for an endless loop`, ''])}`;
       }
       if (answer[0] !== '=') return answer;
-      // The import system lists each directory on `sys.path`.
-      const isNews = (/** @type {Miss} */ [kind, name]) =>
-        (kind === 'directories' ? !this.ending.searched.includes(name) : kind === 'variables' || isAbsent(python, name));
-      verdict.record([...missesOfImports, ...misses].filter(isNews), this.settings.cwd);
-      if (!this.settings.okExit.includes(exit ?? 0)) host.lack('failedCommands');
+      verdict.record([...missesOfImports, ...misses], this.settings.cwd);
+      if (this.settings.okExit?.includes(exit ?? 0) === false) host.lack('failedCommands');
       const bytesOf = (/** @type {Uint8Array} */ bytes) => JSON.parse(host.bytesJson(bytes));
       const [stdout, stderr] = output.map((it) => bytesOf(it.buffer.subarray(0, it.size)));
       return answer + JSON.stringify({
@@ -227,7 +221,7 @@ class Command {
    */
   callScript(entry) {
     const module = this.python._module;
-    this.ending = { imports: [], searched: [] };
+    this.ending = { imports: [] };
     try {
       if (module._PyObject_CallNoArgs(entry) === 0) {
         const isFull = module._PyErr_ExceptionMatches(module.HEAPU32[module._PyExc_MemoryError / 4]) !== 0;

@@ -108,12 +108,11 @@ class Command:
         """Sends the `Ending` of `command.js`."""
         doubts.check_numpy()
         ending['imports'] = self.preloads.made
-        ending['searched'] = [os.path.normpath(Path(self.directory, it)) for it in sys.path_importer_cache]
         ending['hasUsedJavaScript'] = 'js' in sys.modules
         self.host.report(json.dumps(ending))
 
     def _import_path(self) -> list[str]:
-        """Has the script's directory only if `--file` has put modules there, because a search hides other listings."""
+        """Has the script's directory only if `--file` has put modules there."""
         directory = Path(self.path).parent
         modules = (Path(it) for it in self.shared if it.endswith('.py') and it != self.path)
         has_modules = any(directory in it.parents for it in modules)

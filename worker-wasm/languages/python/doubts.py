@@ -1,6 +1,5 @@
-"""Tells `verdict.js` when a program lacks a variable, lists a directory, or has an unchecked NumPy."""
+"""Tells `verdict.js` when a program lacks a variable or has an unchecked NumPy, and which code looks for a path."""
 
-import functools
 import os
 import sys
 from collections.abc import Callable
@@ -11,17 +10,18 @@ from .overflow import is_own_namespace
 
 _Environ: Any = type(os.environ)
 _MAPPING_MODULES = ('os', 'collections.abc', '_collections_abc')
+#: These examine paths on behalf of their callers.
+_PATH_MODULES = ('genericpath', 'glob', 'os', 'pathlib')
+_IMPORT_MODULES = ('importlib', '_frozen_importlib_external', 'pkgutil')
 #: The home directory that stands for the submitter's, and Pyodide's own.
 _HOME, _OWN_HOME = '/~', '/home/pyodide'
 
 _report: Callable[[str], object]
-_lack: Callable[[str, str], object]
+_lack: Callable[[str], object]
 
 
-def watch(
-    is_active: bool, is_function: bool, report: Callable[[str], object], lack: Callable[[str, str], object]
-) -> None:
-    """Begins a job. The Python client's calls are not watched, and `command-io.js` sees the listings of a script."""
+def watch(is_active: bool, report: Callable[[str], object], lack: Callable[[str], object]) -> None:
+    """Begins a job. The Python client's calls are not watched."""
     global _report, _lack
     _report, _lack = report, lack
     if type(os.environ) in (_Environ, _Watched):
@@ -34,8 +34,6 @@ def watch(
             os.environ['PATH'] = '/usr/bin'
     elif os.environ.get('HOME') == _HOME:
         os.environ['HOME'] = _OWN_HOME
-    if is_active and is_function:
-        _watch_listings()
 
 
 def check_numpy() -> None:
@@ -49,7 +47,7 @@ class _Watched(_Environ):  # type: ignore[misc]
         try:
             return super().__getitem__(name)
         except KeyError:
-            _lack('variables', name)
+            _lack(name)
             raise
 
     def __iter__(self) -> Any:
@@ -58,22 +56,19 @@ class _Watched(_Environ):  # type: ignore[misc]
         while frame.f_back and frame.f_globals.get('__name__') in _MAPPING_MODULES:
             frame = frame.f_back
         if is_own_namespace(frame.f_globals):
-            _lack('variables', '*')
+            _lack('*')
         return super().__iter__()
 
 
-@functools.cache
-def _watch_listings() -> None:
-    """The import system lists directories too, but calls the functions of `posix` itself."""
+def _caller() -> int:
+    """Tells `verdict.js`, from within a system call, who has asked for a path. The result is one of its `Caller`."""
+    frame = sys._getframe().f_back
+    while frame:
+        package = str(frame.f_globals.get('__name__')).partition('.')[0]
+        if package not in _PATH_MODULES:
+            return 2 if package in _IMPORT_MODULES else 0 if is_own_namespace(frame.f_globals) else 1
+        frame = frame.f_back
+    return 1
 
-    def watched(original: Callable[..., Any]) -> Callable[..., Any]:
-        @functools.wraps(original)
-        def list_directory(path: Any = None) -> Any:
-            is_search = sys._getframe(1).f_globals.get('__name__') == 'importlib.metadata'
-            if not isinstance(path, int) and not is_search:
-                _lack('listed', os.path.abspath(os.fsdecode(path or os.curdir)))  # noqa: PTH100
-            return original(path)
 
-        return list_directory
-
-    os.listdir, os.scandir = watched(os.listdir), watched(os.scandir)
+CALLER_ADDRESS = id(_caller)

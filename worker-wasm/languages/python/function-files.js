@@ -12,7 +12,7 @@ const NOT_OUTPUT = /^\/(tmp|lib)\/|\/(\.|__pycache__\/)/;
  */
 function placeFiles(python, files) {
   const names = Object.keys(files).filter((name) => !/^(:|\.cluster\/)/.test(name));
-  /** @type {[string, string][]} */
+  /** @type {[string, string | null][]} `null` is an empty directory. */
   const typed = files[PATHS_FILE] ? Object.entries(jsonOf(files[PATHS_FILE])) : [];
   const added = [];
   for (const [path, name] of [...typed, ...names.map((it) => [`${FUNCTION_DIRECTORY}/${it}`, it])]) {
@@ -24,7 +24,8 @@ function placeFiles(python, files) {
         node = node.contents[part];
         continue;
       }
-      addLazyFile(python, python.FS.root, path, files[name].size, () => files[name].bytes());
+      if (name === null) python.FS.mkdirTree(path);
+      else addLazyFile(python, python.FS.root, path, files[name].size, () => files[name].bytes());
       added.push(known);
       break;
     }

@@ -6,19 +6,24 @@
 
 const CLIENT_FILE = '.cluster-client.json';
 const NO_SUCH_FILE = 44;
+/** `O_EXCL` and `O_TRUNC`. */
+const REPLACING_FLAGS = 0o1200;
+const Caller = Object.freeze({ PROGRAM: 0, LIBRARY: 1, IMPORT: 2 });
 /** The interpreter's files, those of items without names, and the job files for which the runtime itself looks. */
 const DEVICE_PATH = /^\/(?:lib\/|proc\/|dev\/|\.parked\/|items(?!\/named\/.)|home\/pyodide\/job\.py$|.*\/this\.program$|data\/(?:\.cluster\/|.*\.py$))/;
 
 /** The reasons to doubt the shards of the jobs in one interpreter. */
 class Verdict {
-  /** @type {Set<string>} Absolute paths, with the `..` that the program has spelled. */
-  missed = new Set();
+  /** @type {Map<string, string>} Absolute paths, by their spellings with the program's `..`. */
+  missed = new Map();
+  /** @type {Set<string>} Those that the program would have read or examined. Creating one later does not undo that. */
+  wanted = new Set();
   /** @type {Set<string>} */
   listed = new Set();
   /** @type {Set<string>} */
   variables = new Set();
-  /** @type {Set<string>} */
-  created = new Set();
+  /** @type {Set<string>} The paths at which the program would have got the same from a machine that has them. */
+  own = new Set();
   /** @type {string | undefined} The latest reason from `doubts.py`. */
   reason;
   /** Whether the job is no job of the Python client's calls. */
@@ -33,50 +38,97 @@ class Verdict {
   constructor(python, host) {
     this.python = python;
     this.host = host;
-    this.watch = python.pyimport('_cluster.doubts').watch.copy();
+    const doubts = python.pyimport('_cluster.doubts');
+    this.watch = doubts.watch.copy();
+    this.callerAddress = doubts.CALLER_ADDRESS;
     const { FS, PATH } = python;
-    const absolute = (/** @type {string} */ path) => (path.startsWith('/') ? path : `${FS.cwd()}/${path}`);
+    const isMissing = (/** @type {any} */ error) => error.errno === NO_SUCH_FILE;
+    /** @type {(() => unknown) | undefined} Records the path of the `open` that is running. */
+    let missOpened;
     const { lookupPath } = FS;
     FS.lookupPath = (/** @type {string} */ path, /** @type {object} */ options) => {
       try {
         return lookupPath.call(FS, path, options);
       } catch (error) {
-        if (this.isWatching && path && /** @type {any} */ (error).errno === NO_SUCH_FILE) this.missed.add(absolute(path));
+        // Libraries examine the paths that they are about to write, and do the same whatever they find.
+        if (!missOpened && isMissing(error)) this.miss(path, () => this.caller() === Caller.PROGRAM);
         throw error;
       }
     };
     const { open } = FS;
-    // `open` tolerates a missing last component while it looks a path up.
-    FS.open = (/** @type {unknown} */ path, /** @type {unknown[]} */ ...rest) => {
+    FS.open = (/** @type {unknown} */ path, /** @type {number} */ flags, /** @type {unknown[]} */ ...rest) => {
+      const miss = () => typeof path === 'string' && this.miss(path, () => (flags & REPLACING_FLAGS) === 0);
+      missOpened = miss;
       try {
-        return open.call(FS, path, ...rest);
+        return open.call(FS, path, flags, ...rest);
       } catch (error) {
-        const isMissing = typeof path === 'string' && /** @type {any} */ (error).errno === NO_SUCH_FILE;
-        if (this.isWatching && isMissing && path) this.missed.add(absolute(path));
+        if (isMissing(error)) miss();
         throw error;
+      } finally {
+        missOpened = undefined;
       }
     };
-    const operations = FS.filesystems.MEMFS.ops_table.dir.node;
-    const { mknod } = operations;
-    operations.mknod = (/** @type {FileNode} */ parent, /** @type {string} */ name, /** @type {unknown[]} */ ...rest) => {
-      if (this.isWatching) this.created.add(PATH.join2(FS.getPath(parent), name));
-      return mknod(parent, name, ...rest);
+    /** @type {(parent: FileNode, name: string, mode: number) => void} */
+    const create = (parent, name, mode) => {
+      if (!this.isWatching) return;
+      const path = PATH.join2(FS.getPath(parent), name);
+      missOpened?.();
+      // What the program wants from a directory is recorded by itself.
+      if (FS.isDir(mode) || PATH.dirname(path) === '/tmp' || !this.wanted.has(path)) this.own.add(path);
     };
+    const operations = FS.filesystems.MEMFS.ops_table.dir.node;
+    const { mknod, readdir, rename } = operations;
+    operations.mknod = (/** @type {FileNode} */ parent, /** @type {string} */ name, /** @type {number} */ mode, /** @type {number} */ device) => {
+      create(parent, name, mode);
+      return mknod(parent, name, mode, device);
+    };
+    operations.rename = (/** @type {FileNode} */ node, /** @type {FileNode} */ parent, /** @type {string} */ name) => {
+      create(parent, name, node.mode);
+      return rename(node, parent, name);
+    };
+    operations.readdir = (/** @type {FileNode} */ directory) => {
+      if (this.isWatching && this.caller() !== Caller.IMPORT) this.listed.add(FS.getPath(directory));
+      return readdir(directory);
+    };
+  }
+
+  /** @type {(path: string, isWanted: () => boolean) => void} */
+  miss(path, isWanted) {
+    if (!this.isWatching || !path) return;
+    const spelled = path.startsWith('/') ? path : `${this.python.FS.cwd()}/${path}`;
+    const plain = this.python.PATH.normalize(spelled).replace(/\/$/, '');
+    if (DEVICE_PATH.test(plain)) return;
+    this.missed.set(spelled, plain);
+    if (isWanted()) this.wanted.add(plain);
+  }
+
+  /** Returns the `Caller` of the running system call, for which Python has released its lock. */
+  caller() {
+    const module = this.python._module;
+    if (module._Py_IsFinalizing()) return Caller.PROGRAM;
+    const lock = module._PyGILState_Ensure();
+    const pending = module._PyErr_GetRaisedException();
+    // Small integers are immortal.
+    const result = module._PyObject_CallNoArgs(this.callerAddress);
+    const caller = result === 0 ? Caller.PROGRAM : module._PyLong_AsLong(result);
+    module._PyErr_SetRaisedException(pending);
+    module._PyGILState_Release(lock);
+    return caller;
   }
 
   report = (/** @type {string} */ reason) => {
     if (this.isActive) this.reason ??= reason;
   };
 
-  lack = (/** @type {'listed' | 'variables'} */ kind, /** @type {string} */ name) => {
-    if (this.isWatching) this[kind].add(name);
+  lackVariable = (/** @type {string} */ name) => {
+    if (this.isWatching) this.variables.add(name);
   };
 
   /** @param {JobFiles} files of the job that runs next */
   select(files) {
     this.reason = undefined;
     this.isActive = files[CLIENT_FILE] === undefined;
-    this.watch(this.isActive, files[COMMAND_FILE] === undefined, this.report, this.lack);
+    this.watch(this.isActive, this.report, this.lackVariable);
   }
 
   /**
@@ -86,7 +138,7 @@ class Verdict {
    * @returns {[T, Miss[]]}
    */
   watched(run) {
-    for (const names of [this.missed, this.listed, this.variables, this.created]) if (names.size > 0) names.clear();
+    for (const names of [this.missed, this.wanted, this.listed, this.variables, this.own]) if (names.size > 0) names.clear();
     this.isWatching = this.isActive;
     try {
       const value = run();
@@ -100,11 +152,8 @@ class Verdict {
   misses() {
     /** @type {Miss[]} */
     const misses = [];
-    const isScratch = (/** @type {string} */ path) => this.created.has(/^\/tmp\/[^/]+/.exec(path)?.[0] ?? '');
-    for (const spelled of this.missed) {
-      const path = this.python.PATH.normalize(spelled).replace(/\/$/, '');
-      if (!DEVICE_PATH.test(path) && !isScratch(path) && !this.created.has(path)) misses.push(['paths', spelled]);
-    }
+    const isScratch = (/** @type {string} */ path) => this.own.has(/^\/tmp\/[^/]+/.exec(path)?.[0] ?? '');
+    for (const [spelled, path] of this.missed) if (!isScratch(path) && !this.own.has(path)) misses.push(['paths', spelled]);
     for (const path of this.listed) {
       if (!DEVICE_PATH.test(`${path}/`) && !isScratch(path) && !`${path}/`.startsWith('/data/')) misses.push(['directories', path]);
     }

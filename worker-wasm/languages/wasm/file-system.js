@@ -209,9 +209,10 @@ class MemoryFileSystem {
    * @param {Directory} base
    * @param {string} path
    * @param {boolean} follow Whether a symbolic link in the last component is followed.
+   * @param {boolean} [isWanted] Whether the caller would use a file that is there, and not replace or remove it.
    * @returns {ResolvedPath}
    */
-  resolve(base, path, follow) {
+  resolve(base, path, follow, isWanted = false) {
     if (path === '') throw Errno.NOENT;
     if (path.startsWith('/')) throw Errno.PERM;
     const componentsOf = (/** @type {string} */ text) => text.split('/').filter(Boolean).reverse();
@@ -232,7 +233,7 @@ class MemoryFileSystem {
       }
       if (name.length > MAX_NAME_LENGTH) throw Errno.NAMETOOLONG;
       const node = parent.entries.get(name) ?? this.#unlisted(parent, name);
-      if (node === undefined) this.lookups?.miss(parent, pending.concat(name).reverse().join('/'), climbs);
+      if (node === undefined) this.lookups?.miss(parent, pending.concat(name).reverse().join('/'), climbs, isWanted);
       const isLast = pending.length === 0;
       if (node instanceof Symlink && (follow || !isLast)) {
         if (++hops > MAX_SYMLINK_HOPS) throw Errno.LOOP;

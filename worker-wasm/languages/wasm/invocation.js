@@ -52,10 +52,10 @@ function readJob({ code = '', args, seed, isSeededByItem = false, files }, { ite
   const command = JSON.parse(code.split('\n')[1] || '{}');
   const { collect = [] } = command;
   const names = Object.keys(files).filter((name) => !name.startsWith(':') && name !== PATHS_FILE);
-  /** @type {Record<string, string>} */
+  /** @type {Record<string, string | null>} */
   const paths = files[PATHS_FILE] ? JSON.parse(decodeStrictly(files[PATHS_FILE].bytes())) : {};
   const modified = files[PARALLEL_FILE] ? JSON.parse(decodeStrictly(files[PARALLEL_FILE].bytes())).modified : {};
-  const byPath = Object.fromEntries(Object.entries(paths).map(([path, name]) => [path.slice(1), modifiedAt(files[name], modified[path])]));
+  const byPath = Object.fromEntries(Object.entries(paths).map(([path, name]) => [path.slice(1), name === null ? null : modifiedAt(files[name], modified[path])]));
   return {
     command,
     isCommand: command.argv !== undefined || command.stdin !== undefined,
@@ -73,17 +73,17 @@ function readJob({ code = '', args, seed, isSeededByItem = false, files }, { ite
   };
 }
 
-/** @type {(names: string[], files: Record<string, InputFile>) => InputTree} */
+/** @type {(names: string[], files: Record<string, InputFile | null>) => InputTree} `null` is an empty directory. */
 function treeOf(names, files) {
   /** @type {InputTree} */
   const root = new Map();
   for (const name of names) {
-    const components = name.split('/');
+    const [components, file] = [name.split('/'), files[name]];
     /** @type {InputTree | InputFile | undefined} */
     let node = root;
     for (const [depth, component] of components.entries()) {
       if (!(node instanceof Map)) break;
-      if (!node.has(component)) node.set(component, depth === components.length - 1 ? readOnce(files[name]) : new Map());
+      if (!node.has(component)) node.set(component, file && depth === components.length - 1 ? readOnce(file) : new Map());
       node = node.get(component);
     }
   }

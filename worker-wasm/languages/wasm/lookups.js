@@ -1,62 +1,58 @@
 // @ts-check
 // The paths that a program has looked for in vain, and the directories that it has listed.
 
-/**
- * Returns the path of a directory from the root, with a final slash; `undefined` if it has been removed.
- * @type {(directory: Directory) => string | undefined}
- */
-function directoryPath(directory) {
-  if (directory.parent === directory) return './';
-  const [above, entry] = [directoryPath(directory.parent), [...directory.parent.entries].find(([, node]) => node === directory)];
-  return above && entry && `${above}${entry[0]}/`;
-}
-
 class Lookups {
-  /** @type {Map<Directory, Map<string, number>>} The rests of paths, with the `..` that led out of the root; -1 once created. */
+  /** @type {Map<string, string>} Paths from the root, by their spellings with the `..` that led out of the root. */
   #missed = new Map();
+  /** @type {Set<string>} Those that the program would have read or examined. Creating one later does not undo that. */
+  #wanted = new Set();
+  /** @type {Set<string>} The paths at which the program would have got the same from a machine that has them. */
+  #own = new Set();
   /** @type {Set<Directory>} */
   listed = new Set();
   /** @type {Set<unknown>} The directories that the program has made in `/tmp`. */
   #scratch = new Set();
+  /** @type {Map<Directory, string>} Each with a final slash. */
+  #paths;
 
   /** @param {Directory} root */
   constructor(root) {
     this.root = root;
+    this.#paths = new Map([[root, './']]);
   }
 
-  /** @param {Directory} parent */
-  #below(parent) {
-    const rests = this.#missed.get(parent) ?? new Map();
-    this.#missed.set(parent, rests);
-    return rests;
+  /** @type {(directory: Directory) => string} */
+  #pathOf(directory) {
+    let path = this.#paths.get(directory);
+    if (path === undefined) {
+      const [name] = [...directory.parent.entries].find(([, node]) => node === directory) ?? [DEVICE_DIRECTORY];
+      this.#paths.set(directory, (path = `${this.#pathOf(directory.parent)}${name}/`));
+    }
+    return path;
   }
 
-  /** @type {(parent: Directory, rest: string, climbs: number) => void} */
-  miss(parent, rest, climbs) {
+  /** @type {(parent: Directory, rest: string, climbs: number, isWanted: boolean) => void} */
+  miss(parent, rest, climbs, isWanted) {
     if (this.#scratch.has(parent)) return;
-    const rests = this.#below(parent);
+    const path = this.#pathOf(parent) + rest;
     // Two spellings of one path on the device are different paths at home.
-    const key = '../'.repeat(climbs) + rest;
-    if (!rests.has(key)) rests.set(key, climbs);
+    this.#missed.set('../'.repeat(climbs) + path, path);
+    if (isWanted) this.#wanted.add(path);
   }
 
   /** @type {(parent: Directory, name: string, node: Inode) => void} */
   create(parent, name, node) {
-    const isInScratch = this.#scratch.has(parent);
-    if (node instanceof Directory && (isInScratch || parent === this.root.entries.get('tmp'))) this.#scratch.add(node);
-    if (!isInScratch) this.#below(parent).set(name, -1);
+    const path = this.#pathOf(parent) + name;
+    const isScratch = this.#scratch.has(parent) || parent === this.root.entries.get('tmp');
+    if (node instanceof Directory) this.#paths.set(node, `${path}/`);
+    if (node instanceof Directory && isScratch) this.#scratch.add(node);
+    // What the program wants from a directory is recorded by itself.
+    if (isScratch || node instanceof Directory || !this.#wanted.has(path)) this.#own.add(path);
   }
 
   /** @param {ProcessHost['lack']} lack */
   report(lack) {
-    for (const [parent, rests] of this.#missed) {
-      const absent = [...rests].filter(([key, climbs]) => climbs >= 0 && rests.get(key.slice(3 * climbs)) !== -1 && key !== CHECKPOINT_NAME);
-      const path = absent.length > 0 ? directoryPath(parent) : undefined;
-      if (path !== undefined) for (const [key, climbs] of absent) lack('paths', key.slice(0, 3 * climbs) + path + key.slice(3 * climbs));
-    }
-    for (const directory of this.listed) {
-      const path = this.#scratch.has(directory) ? undefined : directoryPath(directory);
-      if (path !== undefined) lack('directories', path);
-    }
+    for (const [spelled, path] of this.#missed) if (!this.#own.has(path) && path !== `./${CHECKPOINT_NAME}`) lack('paths', spelled);
+    for (const directory of this.listed) if (directory.links > 0 && !this.#scratch.has(directory)) lack('directories', this.#pathOf(directory));
   }
 }

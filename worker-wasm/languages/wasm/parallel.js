@@ -2,7 +2,7 @@
 // A shard whose item is a whole command line with its files (`docs/dev/COMMAND_LINES.md`).
 
 /**
- * @typedef {{ argv0: string, env: Record<string, string>, directories: string[], okExit: number[] }} ParallelCommand
+ * @typedef {{ argv0: string, env: Record<string, string>, directories: string[], okExit?: number[] }} ParallelCommand
  * @typedef {{ argv: string[], stdin?: string, directories: string[], files: Record<string, unknown>, modified: Record<string, number> }} CommandLine
  */
 
@@ -65,7 +65,7 @@ function runCommandLine(job, command, line, host, start) {
     process.stderr.write(0, words, 0, words.length);
   }
   process.reportMisses(host.lack);
-  if (!command.okExit.includes(exit)) host.lack('failedCommands');
+  if (command.okExit?.includes(exit) === false) host.lack('failedCommands');
   const written = [...fileSystem.outputs()].filter(([, file]) => file !== process.checkpoint.file);
   const bytesOf = (/** @type {RegularFile} */ file) => JSON.parse(host.bytesJson(file.content().slice()));
   return `=\n${JSON.stringify({

@@ -4,13 +4,13 @@
 const FOLLOW_SYMLINKS = 1;
 const OpenFlag = Object.freeze({ CREATE: 1, DIRECTORY: 2, EXCLUSIVE: 4, TRUNCATE: 8 });
 
-/** @type {(process: WasiProcess, fd: number, at: number, length: number, lookup?: number) => ResolvedPath} */
-function resolvePath(process, fd, at, length, lookup) {
+/** @type {(process: WasiProcess, fd: number, at: number, length: number, lookup?: number, isWanted?: boolean) => ResolvedPath} */
+function resolvePath(process, fd, at, length, lookup, isWanted) {
   const base = process.directory(fd);
   const path = process.path(at, length);
   // Calls without lookup flags act on a symbolic link itself.
   const follow = lookup !== undefined && ((lookup & FOLLOW_SYMLINKS) !== 0 || path.endsWith('/'));
-  return process.fileSystem.resolve(base, path, follow);
+  return process.fileSystem.resolve(base, path, follow, isWanted);
 }
 
 /** @param {ResolvedPath} path */
@@ -40,7 +40,7 @@ function vacantPath(path) {
 const PATH_CALLS = {
   path_open(process, fd, lookup, at, length, how, rights, _inheritedRights, flags, fdAt) {
     const isExclusive = how & OpenFlag.CREATE && how & OpenFlag.EXCLUSIVE;
-    const path = resolvePath(process, fd, at, length, isExclusive ? 0 : lookup);
+    const path = resolvePath(process, fd, at, length, isExclusive ? 0 : lookup, !isExclusive && !(how & OpenFlag.TRUNCATE));
     const opened = process.freeDescriptor();
     if (how & OpenFlag.CREATE) {
       if (how & OpenFlag.DIRECTORY) throw Errno.INVAL;
@@ -68,7 +68,7 @@ const PATH_CALLS = {
   },
 
   path_filestat_get(process, fd, lookup, at, length, statAt) {
-    const node = process.checkpoint.load(visibleNode(resolvePath(process, fd, at, length, lookup)));
+    const node = process.checkpoint.load(visibleNode(resolvePath(process, fd, at, length, lookup, true)));
     putFileStat(process, node instanceof StreamLink ? process.descriptor(node.fd).node : node, statAt);
   },
   path_filestat_set_times(process, fd, lookup, at, length, accessTime, modifyTime, flags) {

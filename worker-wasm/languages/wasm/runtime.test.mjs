@@ -4,7 +4,7 @@ import { test } from 'node:test';
 
 const directory = new URL('.', import.meta.url);
 const scripts = fs.readdirSync(directory).filter((name) => name.endsWith('.js') && name !== 'run.js').sort();
-const names = 'Errno, WasiProcess, wasiImport, runProcess, readJob, jsonInvocation, commandInvocation, successReply, failureReply, finishLogs, readableText';
+const names = 'Errno, WasiProcess, wasiImport, runProcess, readJob, jsonInvocation, commandInvocation, successReply, failureReply, finishLogs, readableText, runCommandLine';
 const source = scripts.map((name) => fs.readFileSync(new URL(name, directory), 'utf8')).join('');
 const wasi = new Function(`"use strict";${source}; return { ${names} };`)();
 const { Errno } = wasi;
@@ -451,4 +451,10 @@ test('job files are mounted lazily, by directory', () => {
 test('argv0 is the name of the program in both modes', () => {
   assert.deepEqual(invocationOf(jobOf({ argv0: 'gunzip', argv: ['x'] })).args(), ['gunzip', 'x']);
   assert.deepEqual(invocationOf(jobOf({ argv0: 'gunzip' })).args(), ['gunzip']);
+});
+
+test('a command line that an earlier release has stored without `okExit` runs', () => {
+  const line = { argv: [], directories: [], files: {}, modified: {} };
+  const reply = wasi.runCommandLine(jobOf({}), { argv0: 'tool', env: {}, directories: [] }, line, hostOf(), () => {});
+  assert.equal(JSON.parse(reply.slice(1)).exit, 0);
 });

@@ -6,7 +6,7 @@ import { builtin, misses, pathOfUrl } from './node_builtin.js';
 /**
  * @typedef {Record<string, any>} Module
  * @typedef {{ size: number, bytes: () => Uint8Array }} StoredFile
- * @typedef {Record<string, StoredFile & { json: () => Record<string, string> }>} JobFiles
+ * @typedef {Record<string, StoredFile & { json: () => Record<string, string | null> }>} JobFiles
  */
 
 const GENERATED = '.cluster/';
@@ -61,14 +61,17 @@ export function mountIn({ vol, Buffer }, parent, name, file) {
 }
 
 /**
- * Adds the files that a table of the job names, by path.
+ * Adds the files that a table of the job names, by path. `null` is an empty directory.
  * @type {(polyfill: Module, table: string) => void}
  */
 function mountTable(polyfill, table) {
   const files = jobFiles();
   // A library file must be requested, or the search for such files would take it for unused.
   const entries = Object.entries(files[GENERATED + table]?.json() ?? {}).filter(([path]) => !/^node_modules\/|:\/\//.test(path));
-  for (const [path, name] of entries) mount(polyfill, path, files[name]);
+  for (const [path, name] of entries) {
+    if (name === null) directoryAt(polyfill.vol, path.split('/').filter(Boolean));
+    else mount(polyfill, path, files[name]);
+  }
 }
 
 /**

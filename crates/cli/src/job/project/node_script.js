@@ -2,7 +2,7 @@
 // The process of a Node script that runs as a command (`docs/dev/COMMAND_LINES.md`). The whole bundle, with this file first, is
 // evaluated again for each item, so no module keeps state. After each item, the sandbox restores the globals and the built-in objects.
 
-import { misses } from './node_builtin.js';
+import { builtin, misses } from './node_builtin.js';
 import { directoryAt, lackPath, mount, requestFile, watchMisses } from './node_fs.js';
 import { mountTree, treeOf } from './node_tree.js';
 
@@ -15,6 +15,8 @@ import { mountTree, treeOf } from './node_tree.js';
  */
 
 const MAX_STREAM_BYTES = 256 << 20;
+// `O_EXCL` and `O_TRUNC`.
+const REPLACING_FLAGS = 0o1200;
 // Node's exit code for a top-level `await` that nothing can settle.
 const UNSETTLED_CODE = 13;
 /** Thrown by `process.exit`, to leave the code that has called it. */
@@ -54,7 +56,14 @@ function mountFiles(polyfill, line, { command, tree }) {
   /** @type {Set<string>} */
   const missed = new Set();
   const isOfPackage = (/** @type {string} */ path) => path.startsWith('/node_modules/');
-  watchMisses(polyfill, (path) => (isOfPackage(path) ? requestFile(polyfill, path) : missed.add(path)));
+  /** @type {Set<string>} The paths that the script has filled before it looked for them. */
+  const replaced = new Set();
+  watchMisses(polyfill, (path) => (isOfPackage(path) ? requestFile(polyfill, path) : replaced.has(path) || missed.add(path)));
+  const openFile = vol.openFile.bind(vol);
+  vol.openFile = (/** @type {string} */ name, /** @type {number} */ flags, /** @type {unknown[]} */ ...rest) => {
+    if (flags & REPLACING_FLAGS) replaced.add(builtin('path').resolve(name));
+    return openFile(name, flags, ...rest);
+  };
   return () => {
     /** @type {Map<string, Module>} */
     const nodes = new Map();
@@ -69,7 +78,9 @@ function mountFiles(polyfill, line, { command, tree }) {
     }
     const written = [...nodes].filter(([path, node]) =>
       node.isFile() && unchanged.get(path) !== node && !/^\/dev\/(std|null)/.test(path) && !(isOfPackage(path) && Object.hasOwn(node, 'getSize')));
-    for (const path of missed) if (!nodes.has(path)) lackPath('paths', path);
+    // What the script wants from a directory is recorded by itself.
+    const isOwn = (/** @type {string} */ path) => nodes.get(path)?.isDirectory() || (nodes.has(path) && /^\/tmp\/[^/]+$/.test(path));
+    for (const path of missed) if (!isOwn(path)) lackPath('paths', path);
     return {
       written: Object.fromEntries(written.map(([path, node]) => [path, new Uint8Array(node.buf ?? [])])),
       removed: own.filter((path) => !nodes.has(path)),
