@@ -71,6 +71,13 @@ test('only a seeded generator of NumPy in a global fails the shards that draw fr
     const { error = '' } = await call(job(code, { files, hasItems: true }), 1);
     assert.match(error, seeded.includes(make) ? /^GeneratorError: .* in `rng`/ : /^$/, make);
   }
+  for (const [top, body, expected] of [
+    ['rng = None', 'global rng; rng = rng or numpy.random.default_rng(1)', /^GeneratorError/],
+    ['rng = numpy.random.RandomState(1)', 'other = rng; other.seed(item)', /^$/],
+  ]) {
+    const code = `import numpy\n${top}\ndef run(item): ${body}; return rng.random()`;
+    assert.match((await call(job(code, { files, hasItems: true }), 1)).error ?? '', expected, body);
+  }
 });
 
 test('an overflow fails its own shard, even if the code catches it', async () => {

@@ -130,16 +130,19 @@ class Interpreter:
         program = self.program
         if program.failure is not None:
             return program.failure
-        try:
+
+        def shard() -> tuple[str, str]:
             seeding.reseed(int(entropy))
             inputs = Inputs(values.load(self.args, self.file, self.content), index, units, offset, self.seed)
-            has_item = item is not None
             job = Job(self.host) if program.wants_job and 'job' not in inputs.arguments() else None
-            value = values.load(item, self.file, self.content) if has_item else None
-            with overflow.Guard(), program.generators.shard(is_first=index == 0 and not has_item):
-                result = program.call(inputs, value, has_item, job)
+            value = None if item is None else values.load(item, self.file, self.content)
+            with overflow.Guard():
+                result = program.call(inputs, value, item is not None, job)
                 has_rows = program.yields_rows and isinstance(result, GeneratorType)
-                text, note = (job or values).dump_rows(result) if has_rows else values.dump(result)
+                return (job or values).dump_rows(result) if has_rows else values.dump(result)
+
+        try:
+            text, note = program.generators.run(shard, is_first=index == 0 and item is None)
             return f'={note}\n{text}'
         except BaseException as error:
             fails_everywhere = isinstance(error, ArgumentError | GeneratorError) or adapter.lacks_module(error)
