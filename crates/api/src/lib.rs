@@ -48,6 +48,8 @@ mod sessions;
 mod shard_errors;
 mod shard_failure;
 mod shards;
+#[cfg(not(target_family = "wasm"))]
+pub mod shared_generator;
 pub mod spelling;
 pub mod sse;
 mod storage;

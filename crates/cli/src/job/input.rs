@@ -22,7 +22,7 @@ use crate::job::delivery::FileId;
 use crate::terminal::failure::Failure;
 use crate::terminal::output;
 pub(crate) use args::InputArgs;
-pub(crate) use directory::{files_in, name_in};
+pub(crate) use directory::{empty_directories_in, files_in, name_in};
 use files::NamesFrom;
 pub(crate) use files::{expand, normalised};
 pub(crate) use item_list::upload_files;

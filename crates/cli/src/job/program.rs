@@ -10,7 +10,6 @@ mod python;
 mod reducer;
 mod redundancy;
 mod reuse;
-mod shared_generator;
 mod time_zone;
 mod typed_paths;
 mod unread_args;
@@ -123,7 +122,7 @@ pub(crate) struct Program {
     packs: packs::Packs,
     secrets: SecretSearch,
     script_directory: Option<String>,
-    /// The variable of a seeded generator that a JavaScript module keeps between shards.
+    /// The refusal of a JavaScript module that keeps a seeded generator. The server cannot see one in a bundle.
     shared_generator: Option<String>,
     /// Whether it is a JavaScript program that may look for files.
     loads_files: bool,
@@ -179,7 +178,7 @@ impl Program {
             &mut program.request,
         )?;
         args.options.apply(&mut program.request)?;
-        let files = job_files::listed(&args.file)?;
+        let (files, directories) = job_files::listed(&args.file)?;
         let wheels = args.package.iter().filter(|it| is_wheel(it)).map(Path::new);
         let paths = files.iter().map(|(_, path)| path.as_path()).chain(wheels);
         limits::check_before_reading(server, &Vec::from_iter(paths.chain([Path::new(path)])))?;
@@ -196,7 +195,10 @@ impl Program {
         }
         program.origin.add_sent(Path::new(path));
         (program.origin).pass_variables(program.request.command.env.keys());
-        program.add_typed_paths(&files)?;
+        for (_, path) in &directories {
+            program.origin.add_sent(path);
+        }
+        program.add_typed_paths(&files, &directories)?;
         for package in &args.package {
             let package = if is_wheel(package) {
                 program.named_file(Path::new(package))?
@@ -248,7 +250,7 @@ impl Program {
             Failure::message(format!("Cannot read the program '{path}': {error}"))
         })?;
         if !is_python && self.script_directory.is_none() {
-            self.shared_generator = shared_generator::in_module(&code);
+            self.shared_generator = http_api::shared_generator::refusal(&code);
         }
         self.secrets.check_bytes(code.as_bytes(), path)?;
         self.origin.add_code(&code);

@@ -6,7 +6,7 @@ use axum::Json;
 use axum::extract::{Query, State};
 use axum::http::StatusCode;
 use http_api::validation::{Found, ProgramRequest, Source};
-use http_api::{ControlState, JobCreated};
+use http_api::{ControlState, JobCreated, shared_generator};
 use serde_json::Value;
 use shared::job::JobSpec;
 use shared::language::Language;
@@ -123,6 +123,12 @@ async fn find(
         Source::File(_) => found.code.as_deref().unwrap_or_default(),
     };
     typed_names::check_arguments(body, request.language, code)?;
+    if request.language == Language::Javascript
+        && (request.items.is_some() || !body["units"].is_null())
+        && let Some(refusal) = shared_generator::refusal(code)
+    {
+        return Err(ApiError::BadRequest(format!("{refusal}.")));
+    }
     if let Some(dataset) = request.items {
         let view = app.storage.dataset(dataset, client.viewer()).await?;
         let view = view.ok_or_else(|| {

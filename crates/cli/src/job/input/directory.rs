@@ -85,6 +85,21 @@ pub(crate) fn files_in(
     files
 }
 
+/// The visible directories below `root` that contain nothing visible. No file of [`files_in`] implies them.
+pub(crate) fn empty_directories_in(root: &Path) -> Vec<PathBuf> {
+    let (mut empty, mut pending) = (Vec::new(), vec![root.to_owned()]);
+    while let Some(directory) = pending.pop() {
+        let entries = fs::read_dir(&directory).into_iter().flatten().flatten();
+        let visible = Vec::from_iter(entries.filter(|it| !is_hidden(&it.file_name())));
+        if visible.is_empty() && directory != root {
+            empty.push(directory);
+        }
+        let is_directory = |it: &&fs::DirEntry| it.file_type().is_ok_and(|it| it.is_dir());
+        pending.extend(visible.iter().filter(is_directory).map(fs::DirEntry::path));
+    }
+    empty
+}
+
 fn is_below(path: &Path, root: &Path) -> bool {
     let real = resolved(path).zip(resolved(root));
     real.is_some_and(|(path, root)| path.starts_with(root))

@@ -8,7 +8,7 @@ use std::time::UNIX_EPOCH;
 use serde::{Deserialize, Serialize};
 
 use crate::job::device_path;
-use crate::job::input::{files_in, name_in, normalised};
+use crate::job::input::{empty_directories_in, files_in, name_in, normalised};
 use crate::terminal::failure::Failure;
 use crate::terminal::output;
 
@@ -164,6 +164,10 @@ impl Layout {
         });
         unreadable.map_or(Ok(()), |text| Err(Failure::message(text)))?;
         self.add_directory(typed);
+        for directory in empty_directories_in(root) {
+            let path = self.resolve(&format!("{typed}/{}", name_in(root, &directory)));
+            self.directories.insert((path, directory));
+        }
         self.trees.push(normalised(root));
         files.iter().try_for_each(|file| {
             self.add_file(

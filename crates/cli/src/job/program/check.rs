@@ -28,11 +28,8 @@ impl Program {
 
     fn check_generator(&self, has_items: bool) -> Result<(), Failure> {
         match &self.shared_generator {
-            Some(name) if has_items || self.request.units.is_some() => {
-                Err(Failure::usage(format!(
-                    "The program draws from the random generator in `{name}`, of which each slot has a copy, so the \
-                 numbers would repeat; use Math.random, or seed it inside the function from job.seed and job.index"
-                )))
+            Some(refusal) if has_items || self.request.units.is_some() => {
+                Err(Failure::usage(refusal.clone()))
             }
             _ => Ok(()),
         }

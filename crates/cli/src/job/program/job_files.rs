@@ -14,7 +14,7 @@ use super::packs::is_listable;
 use super::{Program, ProgramArgs};
 use crate::connection::secret_search::{self, SecretSearch};
 use crate::connection::upload::unreadable;
-use crate::job::input::{expand, files_in, name_in};
+use crate::job::input::{empty_directories_in, expand, files_in, name_in};
 use crate::job::project::{GENERATED, Project};
 use crate::terminal::failure::Failure;
 use crate::terminal::output;
@@ -156,8 +156,11 @@ impl Program {
     }
 }
 
-/// Returns the names and paths of the files of all `--file` flags, without reading any.
-pub(super) fn listed(flags: &[String]) -> Result<Vec<(String, PathBuf)>, Failure> {
+/// Names on a device, each with its local path.
+type Named = Vec<(String, PathBuf)>;
+
+/// Returns the files of all `--file` flags, without reading any, and the empty directories among them.
+pub(super) fn listed(flags: &[String]) -> Result<(Named, Named), Failure> {
     let mut files = Vec::new();
     for typed in flags {
         files.extend(files_of_flag(typed)?);
@@ -170,7 +173,7 @@ pub(super) fn listed(flags: &[String]) -> Result<Vec<(String, PathBuf)>, Failure
             ))));
         }
     }
-    Ok(files)
+    Ok(files.into_iter().partition(|(_, path)| !path.is_dir()))
 }
 
 /// Returns the names and paths of a `--file`: `NAME=PATH`, or a path or glob pattern whose last part is the name.
@@ -186,7 +189,7 @@ fn files_of_flag(typed: &str) -> Result<Vec<(String, PathBuf)>, Failure> {
     Ok(files)
 }
 
-/// A directory's files are named `NAME/RELATIVE_PATH`.
+/// A directory's files and empty directories are named `NAME/RELATIVE_PATH`.
 fn files_at(name: &str, path: &Path, typed: &str) -> Result<Vec<(String, PathBuf)>, Failure> {
     if !path.is_dir() {
         if name.is_empty() {
@@ -210,7 +213,8 @@ fn files_at(name: &str, path: &Path, typed: &str) -> Result<Vec<(String, PathBuf
         "" | "." => (name_in(path, &file), file),
         prefix => (format!("{prefix}/{}", name_in(path, &file)), file),
     };
-    Ok(files.into_iter().map(named).collect())
+    let all = files.into_iter().chain(empty_directories_in(path));
+    Ok(all.map(named).collect())
 }
 
 #[cfg(test)]

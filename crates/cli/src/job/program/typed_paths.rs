@@ -17,29 +17,39 @@ use crate::terminal::failure::Failure;
 const PYTHON_FUNCTION_DIRECTORY: &str = "/home/pyodide";
 
 impl Program {
-    /// Gives each `--file` the path as typed beside its name. `files` have their names and local paths.
-    pub(super) fn add_typed_paths(&mut self, files: &[(String, PathBuf)]) -> Result<(), Failure> {
+    /// Gives each `--file` the path as typed beside its name. `files` and the empty `directories` have their names and
+    /// local paths.
+    pub(super) fn add_typed_paths(
+        &mut self,
+        files: &[(String, PathBuf)],
+        directories: &[(String, PathBuf)],
+    ) -> Result<(), Failure> {
         let directory = match self.request.language {
             Some(Language::Python) => PYTHON_FUNCTION_DIRECTORY,
             None | Some(Language::Javascript) if !self.loads_files => return Ok(()),
             None | Some(Language::Javascript | Language::Wasm) => "/",
         };
+        let other_paths = |name: &str, local: &Path| {
+            let typed = device_path::with_slashes(&local.to_string_lossy());
+            let typed = device_path::resolve(directory, &typed);
+            let mut all = Vec::from_iter([typed].into_iter().chain(device_path::in_home(local)));
+            // With `NAME=PATH`, the user has chosen another name.
+            all.retain(|it| {
+                it.ends_with(&format!("/{name}")) && *it != device_path::resolve(directory, name)
+            });
+            all
+        };
         let mut paths = BTreeMap::new();
         for (name, local) in files {
-            let typed = device_path::with_slashes(&local.to_string_lossy());
-            let stored = self
-                .aliased
-                .get(name)
-                .map(|hash| format!("{GENERATED}/{hash}"));
-            let typed = device_path::resolve(directory, &typed);
-            for path in [typed].into_iter().chain(device_path::in_home(local)) {
-                // With `NAME=PATH`, the user has chosen another name.
-                if path.ends_with(&format!("/{name}"))
-                    && path != device_path::resolve(directory, name)
-                {
-                    paths.insert(path, stored.clone().unwrap_or_else(|| name.clone()));
-                }
+            let hash = self.aliased.get(name);
+            let stored = hash.map_or_else(|| name.clone(), |it| format!("{GENERATED}/{it}"));
+            for path in other_paths(name, local) {
+                paths.insert(path, Some(stored.clone()));
             }
+        }
+        for (name, local) in directories {
+            paths.insert(device_path::resolve(directory, name), None);
+            paths.extend(other_paths(name, local).into_iter().map(|it| (it, None)));
         }
         match paths.is_empty() {
             true => Ok(()),

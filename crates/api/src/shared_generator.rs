@@ -3,13 +3,16 @@
 //! A running closure cannot be inspected, so this reads the program's own file, and goes by names. It takes each line
 //! that is not indented for the start of a top-level statement.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
 /// Parts of the names of functions and classes that make a generator from a seed, in lower case.
 const MAKERS: &str =
     "seed rng lcg pcg mulberry splitmix xoshiro xoroshiro xorshift mersenne mt19937 sfc32 alea";
 /// The beginnings of the names of their methods that draw.
 const DRAWS: &str = "rand next int uint float double real quick uniform normal";
+/// These bound the time for a hostile program: the generators whose uses are examined, and the text after each use.
+const MAX_CANDIDATES: usize = 16;
+const MAX_USE_BYTES: usize = 200;
 
 /// A top-level statement.
 struct Statement<'c> {
@@ -19,23 +22,32 @@ struct Statement<'c> {
     rest: &'c str,
 }
 
+/// Returns the reason to refuse a module that runs in several shards, with the remedy.
+pub fn refusal(code: &str) -> Option<String> {
+    let name = in_module(code)?;
+    Some(format!(
+        "The program draws from the random generator in `{name:.100}`, of which each slot has a copy, so the numbers \
+         would repeat; use Math.random, or seed it inside the function from job.seed and job.index"
+    ))
+}
+
 /// Returns the variable of a seeded generator that the default export draws from without seeding it again.
-pub(super) fn in_module(code: &str) -> Option<String> {
+fn in_module(code: &str) -> Option<String> {
     let lines = code.lines().filter(|it| !is_comment(it.trim_start()));
     let code = Vec::from_iter(lines).join("\n");
     let statements = statements(&code);
     let in_shards = code_of_shards(&statements);
     let is_repeating = |it: &&Statement| {
-        let value = it.value().unwrap_or_default();
         let uses = Vec::from_iter(in_shards.iter().flat_map(|code| uses_of(it.name, code)));
-        let is_drawn = match is_literal(value) {
-            true => is_state(it.name) && uses.iter().any(|after| advances(it.name, after)),
-            false => makes_generator(value) && uses.iter().any(|after| draws(it.name, after)),
+        let is_drawn = match it.value().is_some_and(is_literal) {
+            true => uses.iter().any(|after| advances(it.name, after)),
+            false => uses.iter().any(|after| draws(it.name, after)),
         };
         is_drawn && !uses.iter().any(|after| seeds(it.name, after))
     };
-    let mut variables = statements.iter().filter(|it| !it.is_function());
-    variables.find(is_repeating).map(|it| it.name.to_owned())
+    let candidates = statements.iter().filter(|it| it.may_be_generator());
+    let found = candidates.take(MAX_CANDIDATES).find(is_repeating);
+    found.map(|it| it.name.to_owned())
 }
 
 fn is_comment(line: &str) -> bool {
@@ -73,6 +85,15 @@ impl<'c> Statement<'c> {
         Some(value.split([';', '/']).next()?.trim())
     }
 
+    fn may_be_generator(&self) -> bool {
+        let value = self.value().unwrap_or_default();
+        let is_seeded = match is_literal(value) {
+            true => is_state(self.name),
+            false => makes_generator(value),
+        };
+        is_seeded && !self.is_function()
+    }
+
     fn is_function(&self) -> bool {
         let is_variable = self.rest.trim_start().starts_with(['=', ':']);
         let value = self.value().unwrap_or_default().trim_prefix("async ");
@@ -86,15 +107,15 @@ impl<'c> Statement<'c> {
 /// Returns the default export, and the top-level functions and classes that it names, directly or not.
 fn code_of_shards<'c>(statements: &[Statement<'c>]) -> Vec<&'c str> {
     let mut found = Vec::new();
-    let mut names = BTreeSet::new();
+    let functions = statements.iter().filter(|it| it.is_function());
+    let mut unseen = BTreeMap::from_iter(functions.map(|it| (it.name, it.text)));
+    unseen.remove("");
     let exports = statements.iter().map(|it| it.text);
     let mut pending = Vec::from_iter(exports.filter(|it| it.starts_with("export default")));
     while let Some(text) = pending.pop() {
         found.push(text);
         let words = text.split(|it| !is_in_name(it));
-        let new = BTreeSet::from_iter(words.filter(|it| !it.is_empty() && names.insert(*it)));
-        let named = statements.iter().filter(|it| new.contains(it.name));
-        pending.extend(named.filter(|it| it.is_function()).map(|it| it.text));
+        pending.extend(words.filter_map(|it| unseen.remove(it)));
     }
     found
 }
@@ -109,6 +130,7 @@ fn uses_of<'c>(name: &'c str, code: &'c str) -> impl Iterator<Item = &'c str> {
         let (before, after) = (&code[..at], &code[at + name.len()..]);
         let is_word =
             !before.ends_with(|it| it == '.' || is_in_name(it)) && !after.starts_with(is_in_name);
+        let after = &after[..after.floor_char_boundary(MAX_USE_BYTES)];
         let rest = after.split([';', '\n']).next()?.trim_start();
         (is_word && !rest.starts_with(':')).then_some(rest)
     })
