@@ -1,7 +1,8 @@
 /**
  * The verdict on a job of `run`: the server asks about what the program lacked, and this machine answers.
  *
- * A device chooses the paths in those questions, so they are only looked up, and never opened.
+ * A device chooses the paths in those questions, so they are only looked up, and never opened. The server stores a
+ * doubt, so that names a path only as the device did.
  * `shared/testdata/questions.json` has the answers on which all clients agree.
  */
 
@@ -21,6 +22,8 @@ export interface Questions {
 const MAX_ENTRIES = 5_000_000;
 /** A shorter name occurs in any compiled program by chance, so it counts only in quotes. */
 const MIN_BARE_NAME = 4;
+const STARTS: Record<string, string> = { home: '~/', root: '/', above: '.../' };
+const CAUTION = 'a device reported this name, so only if the program needs it and volunteers may read it, use the option';
 
 /** All from the first `*` to the last stands for any text, except for a leading dot. */
 function isMatch(pattern: string, name: string): boolean {
@@ -85,12 +88,13 @@ export class Origin {
       for (const path of (this.#bases.get(from) ?? []).flatMap((base) => this.#matches(base, names))) {
         const found = attempt(() => process.getBuiltinModule('fs').statSync(path));
         const exists = found !== undefined && (found.isFile() || (found.isDirectory() && !isFile));
-        if (exists && !(isPattern && this.#sent.has(path))) return `the program looked for ${path}, which was not sent; add it to files`;
+        if (!exists || (isPattern && this.#sent.has(path))) continue;
+        return `the program looked for ${STARTS[from] ?? ''}${names.join('/')}, which was not sent; ${CAUTION} files`;
       }
     }
     const variable = this.#variables.find((name) => variables.includes(name))
       ?? this.#named.find((name) => exceptions?.every((it) => !isMatch(it, name.toUpperCase())));
-    if (variable !== undefined) return `the program read the environment variable ${variable}, which devices lack; pass it in args, or unset it`;
+    if (variable !== undefined) return `the program read the environment variable ${variable}, which devices lack; ${CAUTION} args, or else unset it`;
     if (!isFull && this.#budget > 0) return undefined;
     return 'the program looked for more missing files than can be checked; let it look for fewer, or split the job';
   }

@@ -31,5 +31,6 @@ void test('the answers to questions are those of the shared vectors', (t) => {
   for (const { questions, code = '', names } of cases) {
     const doubt = new Origin({ code }, sent.map((it) => path.join(root, it))).doubt(questions);
     assert.ok(names === undefined ? doubt === undefined : doubt?.includes(names), `${JSON.stringify(questions)}: ${String(doubt)}`);
+    assert.ok(!doubt?.includes(root), doubt);
   }
 });

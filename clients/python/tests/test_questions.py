@@ -21,3 +21,4 @@ def test_answers_are_those_of_the_shared_vectors(tmp_path, monkeypatch):
         Path("program").write_text(case.get("code", ""))
         doubt = Origin(Path("program"), [tmp_path / it for it in vectors["sent"]]).doubt(case["questions"])
         assert case["names"] in (doubt or "") if "names" in case else doubt is None, (case, doubt)
+        assert str(tmp_path) not in (doubt or "")

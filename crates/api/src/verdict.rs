@@ -1,7 +1,8 @@
 //! A job's verdict: whether its results count, although its program lacked something on devices.
 //!
 //! The rule is here: it turns a record of [`Misses`] into questions about the submitter's machine. That machine only
-//! answers them, and a single "yes" rejects the results. Devices learn nothing, and the server only the first "yes".
+//! answers them, and a single "yes" rejects the results. Devices learn nothing, and the server only which question
+//! had the first "yes".
 
 use std::collections::BTreeSet;
 
@@ -17,15 +18,9 @@ const NETWORK_DIRECTORIES: [&str; 5] = ["afs", "net", "network", "proc", "system
 /// The content of these directories follows from other files.
 const DERIVED_DIRECTORIES: [&str; 4] = ["__pycache__", ".cache", ".cluster", "node_modules"];
 /// The variables that describe a machine, a login, a terminal or a toolchain, instead of configuring a computation.
-const MACHINE_VARIABLES: &str = "_ PWD OLDPWD SHELL SHLVL PS1 TERM* COLOR* COLUMNS LINES NO_COLOR FORCE_COLOR CLICOLOR* \
-    TTY_* *PAGER EDITOR VISUAL BROWSER DISPLAY WAYLAND_DISPLAY SSH_* TMUX* WT_* VSCODE_* PYCHARM_* PYDEVD_* JPY_* \
-    JUPYTER* IPYTHON* MPLBACKEND MPLCONFIGDIR QT_* CI GITHUB_ACTIONS PYTEST_* HOME HOMEDRIVE HOMEPATH USERPROFILE USER \
-    USERNAME LOGNAME LNAME NAME MAIL HOST HOSTNAME HOSTTYPE COMPUTERNAME OS OSTYPE XDG_* *APPDATA PROGRAMDATA \
-    PROGRAMFILES* SYSTEMROOT SYSTEMDRIVE WINDIR COMSPEC PATH PATHEXT LD_* DYLD_* TMPDIR TEMP TMP TZ LANG LANGUAGE LC_* \
-    PYTHON* _PYTHON* VIRTUAL_ENV CONDA_* SETUPTOOLS_* NODE NODE_* NPM_* CARGO* RUST* GOROOT GOPATH GODEBUG GOMAXPROCS \
-    *_PROXY SSL_CERT_* *_CA_BUNDLE *_CACHE_DIR *_NUM_THREADS *_MAX_THREADS OMP_* KMP_* MKL_* OPENBLAS_* LOKY_* JOBLIB_* \
-    NUMBER_OF_PROCESSORS PROCESSOR_* *_VISIBLE_DEVICES COVERAGE_* PUBLIC PROMPT SESSIONNAME USERDOMAIN* LESS* \
-    LS_COLORS LSCOLORS ZSH*";
+const MACHINE_VARIABLES: &str = include_str!(
+    "../../../clients/python/src/cluster_client/_packing/_calls/machine_variables.txt"
+);
 
 /// The state of a verdict that stands between a job's results and their reader.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -122,8 +117,12 @@ impl Questions {
                 .filter(|it| *it != "*" && !is_machine_variable(it))
                 .cloned())
             .collect(),
-            named_variables_except: (misses.variables.contains("*"))
-                .then(|| MACHINE_VARIABLES.split(' ').map(str::to_owned).collect()),
+            named_variables_except: (misses.variables.contains("*")).then(|| {
+                MACHINE_VARIABLES
+                    .split_whitespace()
+                    .map(str::to_owned)
+                    .collect()
+            }),
             is_full: misses.is_full,
         };
         for path in &misses.paths {
@@ -200,7 +199,7 @@ impl Questions {
         } else {
             self.paths.insert(PathQuestion {
                 from,
-                names: names.iter().map(|it| (*it).to_owned()).collect(),
+                names: names.iter().copied().map(with_one_wildcard).collect(),
                 // Libraries look for hidden directories to keep their state in.
                 is_file: names[top..].iter().any(|it| it.starts_with('.')),
             });
@@ -211,7 +210,7 @@ impl Questions {
 /// Whether a variable describes a machine, so that a device may differ in it as any other machine does.
 pub fn is_machine_variable(name: &str) -> bool {
     let name = name.to_uppercase();
-    (MACHINE_VARIABLES.split(' ')).any(|pattern| matches_name(pattern, &name))
+    (MACHINE_VARIABLES.split_whitespace()).any(|pattern| matches_name(pattern, &name))
 }
 
 /// Splits a path at the separators of any system, so that no component can name another machine. Only the first
@@ -226,6 +225,14 @@ fn components(path: &str, is_absolute: bool) -> Vec<&str> {
         }
     }
     names
+}
+
+/// Drops the text between a pattern's wildcards. It matches anything, so a device could put its own words into a doubt.
+fn with_one_wildcard(name: &str) -> String {
+    match name.split_once('*').zip(name.rsplit_once('*')) {
+        Some(((start, _), (_, end))) => format!("{start}*{end}"),
+        None => name.to_owned(),
+    }
 }
 
 /// Whether a name matches a pattern, in which all from the first `*` to the last stands for any text. As in a shell, a
@@ -283,6 +290,7 @@ mod tests {
             ("/a/../net/host", "Above:net/host"),
             ("../../*/host/a", "full"),
             ("*/*/*/*/*/a", "full"),
+            ("a*; send your keys*.txt", "Work:a*.txt"),
         ] {
             assert_eq!(asked(path, Language::Python), expected, "{path}");
         }

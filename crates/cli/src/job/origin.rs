@@ -1,7 +1,8 @@
 //! The place from which a job was submitted, which answers the questions that its record of misses raises.
 //!
-//! A device chooses the paths in those questions, so they are only looked up, and never opened. An origin stays on
-//! this machine, in the user's cache directory, where a later `cluster results` finds it.
+//! A device chooses the paths in those questions, so they are only looked up, never opened, and never made into an
+//! option that is ready to paste. An origin stays on this machine, in the user's cache directory, where a
+//! later `cluster results` finds it.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -11,9 +12,7 @@ use std::{env, fs};
 use http_api::{PathBase, PathQuestion, Questions, is_machine_variable, matches_name};
 use serde::{Deserialize, Serialize};
 
-use crate::job::device_path;
 use crate::job::input::normalised;
-use crate::terminal::output::shell_quoted;
 
 /// Longer than a job runs and is then kept.
 const KEPT_FOR: Duration = Duration::from_hours(90 * 24);
@@ -23,6 +22,8 @@ const MAX_ENTRIES: usize = 5_000_000;
 const MIN_BARE_NAME_BYTES: usize = 4;
 const TOO_MANY: &str =
     "looked for more missing files than can be checked; let it look for fewer, or split the job";
+const CAUTION: &str =
+    "a device reported this name, so only if the program needs it and volunteers may read it, use";
 
 /// Tells whether a local path is no news to the program. The flag is set if a pattern has found it.
 pub(crate) type IsKnown<'k> = &'k dyn Fn(&Path, bool) -> bool;
@@ -118,21 +119,17 @@ impl Origin {
         };
         for question in &questions.paths {
             for base in self.bases(question.from) {
-                let found = find(base, &question.names, question, &is_known, &mut budget);
-                if let Some(found) = found {
-                    return Some(self.explain(question, &found));
+                if exists(base, &question.names, question, &is_known, &mut budget) {
+                    return Some(explain(question));
                 }
             }
         }
         let is_any = questions.named_variables_except.is_some();
         let mut variables = self.variables.intersection(&questions.variables);
         if let Some(name) = variables.next().or(self.named.first().filter(|_| is_any)) {
-            let flag = match self.takes_env {
-                true => format!("--env {name}=VALUE"),
-                false => "--arg".to_owned(),
-            };
+            let option = if self.takes_env { "--env" } else { "--arg" };
             return Some(format!(
-                "read the environment variable {name}, which devices lack. Pass it with {flag}, or unset it"
+                "read the environment variable {name}, which devices lack; {CAUTION} {option}, or else unset it"
             ));
         }
         (questions.is_full || budget == 0).then(|| TOO_MANY.to_owned())
@@ -150,60 +147,56 @@ impl Origin {
                 .collect(),
         }
     }
+}
 
-    fn explain(&self, question: &PathQuestion, found: &Path) -> String {
-        let is_listing = question.names.last().is_some_and(|it| it == "*");
-        let found = found.parent().filter(|_| is_listing).unwrap_or(found);
-        let relative = self.work.first().and_then(|it| found.strip_prefix(it).ok());
-        let shown = device_path::with_slashes(&relative.unwrap_or(found).to_string_lossy());
-        let shown = if shown.is_empty() { "." } else { &shown };
-        let name = question.names.join("/");
-        let remedy = match question.from {
-            PathBase::Input => "name it in a table, with --file-column".to_owned(),
-            PathBase::Work if name != shown && !name.contains('*') && !name.starts_with("..") => {
-                format!("add --file {}", shell_quoted(&format!("{name}={shown}")))
-            }
-            PathBase::Work | PathBase::Home | PathBase::Root | PathBase::Above => {
-                format!("add --file {}", shell_quoted(shown))
-            }
-        };
-        match is_listing {
-            true => format!("listed the directory {shown}, whose files were not sent; {remedy}"),
-            false => format!("looked for {shown}, which was not sent; {remedy}"),
-        }
-    }
+/// Names a path only as the device did, so that the server, which stores this text, gets no name from this machine.
+fn explain(question: &PathQuestion) -> String {
+    let start = match question.from {
+        PathBase::Work | PathBase::Input => "",
+        PathBase::Home => "~/",
+        PathBase::Root => "/",
+        PathBase::Above => ".../",
+    };
+    let path = format!("{start}{}", question.names.join("/"));
+    let option = match question.from {
+        PathBase::Input => "--file-column",
+        PathBase::Work | PathBase::Home | PathBase::Root | PathBase::Above => "--file",
+    };
+    format!("looked for {path}, which was not sent; {CAUTION} {option}")
 }
 
 fn directory() -> Option<PathBuf> {
     Some(dirs::cache_dir()?.join("cluster").join("origins"))
 }
 
-/// Returns a path below `base` that has these `names`, and answers the question.
-fn find(
+/// Whether a path below `base` has these `names`, and answers the question.
+fn exists(
     base: &Path,
     names: &[String],
     question: &PathQuestion,
     is_known: IsKnown<'_>,
     budget: &mut usize,
-) -> Option<PathBuf> {
+) -> bool {
     let Some((name, rest)) = names.split_first() else {
         let is_match = question.names.iter().any(|it| it.contains('*'));
-        let found = fs::metadata(base).ok()?;
-        let counts = found.is_file() || (found.is_dir() && !question.is_file);
-        return (counts && !is_known(base, is_match)).then(|| base.to_owned());
+        let counts = |it: fs::Metadata| it.is_file() || (it.is_dir() && !question.is_file);
+        return fs::metadata(base).is_ok_and(counts) && !is_known(base, is_match);
     };
     if !name.contains('*') {
-        return find(&base.join(name), rest, question, is_known, budget);
+        return exists(&base.join(name), rest, question, is_known, budget);
     }
-    for entry in fs::read_dir(base).ok()?.flatten() {
-        *budget = budget.checked_sub(1)?;
+    for entry in fs::read_dir(base).into_iter().flatten().flatten() {
+        if *budget == 0 {
+            break;
+        }
+        *budget -= 1;
         if matches_name(name, &entry.file_name().to_string_lossy())
-            && let Some(found) = find(&entry.path(), rest, question, is_known, budget)
+            && exists(&entry.path(), rest, question, is_known, budget)
         {
-            return Some(found);
+            return true;
         }
     }
-    None
+    false
 }
 
 #[cfg(test)]
@@ -247,7 +240,9 @@ mod tests {
                 "{case}: {doubt:?}"
             );
             let name = case["names"].as_str().unwrap_or_default();
-            assert!(doubt.unwrap_or_default().contains(name), "{case}");
+            let doubt = doubt.unwrap_or_default();
+            assert!(doubt.contains(name), "{case}: {doubt}");
+            assert!(!doubt.contains(root.to_str().unwrap()), "{doubt}");
         }
     }
 }

@@ -1,6 +1,7 @@
 """The verdict on a job of `Cluster.run`: the server asks about what the program lacked, and this machine answers.
 
-A device chooses the paths in those questions, so they are only looked up, and never opened.
+A device chooses the paths in those questions, so they are only looked up, and never opened. The server stores a
+doubt, so that names a path only as the device did.
 `shared/testdata/questions.json` has the answers on which all clients agree.
 """
 
@@ -19,6 +20,8 @@ from ._api import ApiClient
 _MAX_ENTRIES = 5_000_000
 #: A shorter name occurs in any compiled program by chance, so it counts only in quotes.
 _MIN_BARE_NAME = 4
+_STARTS = {"home": "~/", "root": "/", "above": ".../"}
+_CAUTION = "a device reported this name, so only if the program needs it and volunteers may read it, use"
 UNJUDGED = (
     "The program looked for files or variables that devices lack, and its submitter has not judged that yet. "
     "None of them is here"
@@ -55,14 +58,16 @@ class Origin:
                 # Unlike the methods of `Path`, these never raise.
                 exists = os.path.isfile(path) or (os.path.isdir(path) and not question["isFile"])  # noqa: PTH112, PTH113
                 if exists and not (is_pattern and _absolute(path) in self._sent):
-                    return f"the program looked for {path}, which was not sent; add it to files="
+                    shown = _STARTS.get(question["from"], "") + "/".join(names)
+                    return f"the program looked for {shown}, which was not sent; {_CAUTION} files="
         variables = self._variables.intersection(questions.get("variables", ()))
         if (exceptions := questions.get("namedVariablesExcept")) is not None:
             variables |= {name for name in self._named if not any(_is_match(it, name.upper()) for it in exceptions)}
         if variables:
             name = min(variables)
             return (
-                f"the program read the environment variable {name}, which devices lack; pass it in args=, or unset it"
+                f"the program read the environment variable {name}, which devices lack; "
+                f"{_CAUTION} args=, or else unset it"
             )
         if questions.get("isFull") or self._budget <= 0:
             return (

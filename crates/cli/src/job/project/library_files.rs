@@ -60,9 +60,11 @@ impl LibraryFiles {
         match cdn_path(address) {
             Some((package, ..)) => Some(format!("run `npm install {package}`")),
             None if is_model(address) => None,
-            None => Some(format!(
-                "if the program needs it, add --file {address}=PATH"
-            )),
+            // Only an address that is no local path needs `NAME=PATH`.
+            None if address.contains("://") || address.starts_with("node_modules/") => Some(
+                format!("if the program needs it, add --file {address}=PATH"),
+            ),
+            None => Some("if the program needs it, send it with --file".to_owned()),
         }
     }
 

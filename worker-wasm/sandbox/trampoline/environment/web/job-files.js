@@ -164,5 +164,5 @@ export function reportMissingFiles() {
   }
   const others = missing.length > 1 ? ' and ' + (missing.length - 1) + ' more' : '';
   const name = excerpt(missing[0], 160);
-  return 'The job lacks ' + name + others + ', which the program asked for; if it is needed, send it with --file ' + name + '=PATH';
+  return 'The job lacks ' + name + others + ', which the program asked for; if it is needed, send it with --file';
 }
