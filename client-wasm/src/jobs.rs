@@ -27,7 +27,7 @@ pub struct Row {
     pub owner: Option<String>,
     /// The reducer and the restrictions.
     pub details: String,
-    /// The warnings, and the reason for waiting or the time left.
+    /// The warnings, and the reason for waiting or the time left; or the reason why the results do not count.
     pub outlook: String,
     /// The finished part of unfinished work, from 0 to 1.
     pub progress: Option<f64>,
@@ -197,7 +197,10 @@ fn job_row(job: &JobState, now: UnixMillis) -> Row {
         state,
         owner: owner(job.key.as_deref(), condition),
         details: joined(&[&undirected(&reducer), &task.map_or_default(access)]),
-        outlook: outlook(condition, job.waiting.as_deref(), job.time_left_ms),
+        outlook: match &job.doubt {
+            Some(doubt) => undirected(doubt),
+            None => outlook(condition, job.waiting.as_deref(), job.time_left_ms),
+        },
         progress: job
             .progress
             .or(shards.map(|it| completed as f64 / it.total.max(1) as f64))

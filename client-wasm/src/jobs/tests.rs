@@ -51,6 +51,18 @@ fn done_job_shows_its_failures() {
 }
 
 #[test]
+fn job_in_doubt_shows_the_reason() {
+    let mut doubted = job(1, 0, Value::Null);
+    doubted["condition"] = json!({"outcome": "doubted", "verdict": "rejected"});
+    doubted["doubt"] = "the program looked for a.txt".into();
+    let row = page(&[doubted], &[], 1).rows.remove(0);
+    assert_eq!(
+        [row.state, &row.outlook],
+        ["in doubt", "the program looked for a.txt"]
+    );
+}
+
+#[test]
 fn rows_mark_an_endless_loop_and_a_removed_key() {
     let condition = json!({"working": true, "stalled": true, "keyRemoved": true});
     let mut endless = job(1, 0, Value::Null);

@@ -245,12 +245,14 @@ impl FollowedJob {
             .is_some_and(|it| it.status == JobStatus::Failed)
     }
 
-    /// Names a download of the job, so that a part cannot pass for the whole.
+    /// Names a download of the job, so that a part cannot pass for the whole, nor a doubted result for a right one.
     pub fn file_name(&self, kind: &str, extension: &str) -> String {
         // An archive has no entry for a failed item.
         let is_partial = self.lacks_entries() || (extension == "zip" && self.is_partial());
         let mark = if is_partial { ".partial" } else { "" };
-        format!("{kind}-{}{mark}.{extension}", self.id)
+        let is_doubted = self.state.as_ref().is_some_and(|it| it.doubt.is_some());
+        let doubted = if is_doubted { ".doubted" } else { "" };
+        format!("{kind}-{}{mark}{doubted}.{extension}", self.id)
     }
 
     pub fn condition(&self) -> JobCondition {

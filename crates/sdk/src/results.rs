@@ -79,7 +79,18 @@ impl Client {
         self.follow_lines(job, from, (Order::Index, ""), poll, take)
     }
 
-    /// As [`Self::follow_results`], but in the order of arrival, for the results after position `seq`. Each has its `seq`.
+    /// As [`Self::follow_results`], with the `misses` of each result.
+    pub fn follow_results_with_misses<E: From<CallError>>(
+        &self,
+        job: &str,
+        from: u64,
+        poll: PollOptions,
+        take: impl FnMut(Result<Line<'_>, &CallError>) -> Result<(), E>,
+    ) -> Result<ResultsEnd, E> {
+        self.follow_lines(job, from, (Order::Index, "&misses=1"), poll, take)
+    }
+
+    /// The same in the order of arrival, for the results after position `seq`. Each has its `seq`.
     pub fn follow_arrivals<E: From<CallError>>(
         &self,
         job: &str,
@@ -87,7 +98,7 @@ impl Client {
         poll: PollOptions,
         take: impl FnMut(Result<Line<'_>, &CallError>) -> Result<(), E>,
     ) -> Result<ResultsEnd, E> {
-        self.follow_lines(job, seq, (Order::Arrival, ""), poll, take)
+        self.follow_lines(job, seq, (Order::Arrival, "&misses=1"), poll, take)
     }
 
     /// As [`Self::follow_results`] from the first result, but with only notes and errors: every value is `null`.

@@ -14,6 +14,9 @@ pub trait VerdictStore {
     /// Stores the verdict on a job that has ended, and returns whether it did. A rejection is final, and a verdict on
     /// another record than the job's is not stored.
     fn judge(&self, job: JobId, verdict: JobVerdict) -> StoreFuture<bool>;
+
+    /// Returns those of one or more jobs that have a record or a verdict.
+    fn jobs_with_records(&self, jobs: Vec<JobId>) -> StoreFuture<Vec<JobId>>;
 }
 
 /// What a job's shards have lacked, including those whose results it has reused.

@@ -7,9 +7,11 @@ use axum::extract::{FromRequestParts, Query, State};
 use axum::http::HeaderMap;
 use axum::http::request::Parts;
 use axum::response::{IntoResponse, Response};
-use http_api::{ClusterMetrics, RuntimeMetrics, WorkerCondition, WorkerMetrics, WorkersMetrics};
+use http_api::{
+    ClusterMetrics, JobMetrics, RuntimeMetrics, WorkerCondition, WorkerMetrics, WorkersMetrics,
+};
 use shared::ids::{Digest32, WorkerId};
-use store::Viewer;
+use store::{StoreError, Viewer};
 
 use crate::api::extract::{ApiClient, SessionWorker, worker_token};
 use crate::api::follow::{Repeated, Snapshot, Subject, follow, wants_events};
@@ -17,6 +19,7 @@ use crate::app::App;
 use crate::auth::invites::is_invite;
 use crate::cluster::merge;
 use crate::cluster::rpc::RpcRequest;
+use crate::dispatch::job_status;
 use crate::http::problem::ApiError;
 
 /// Maximum other workers shown to a worker.
@@ -78,7 +81,27 @@ async fn everywhere(
     if !others.is_empty() {
         merge::add_clusters(&mut cluster, others, most);
     }
+    // The metrics are needed most while the database fails.
+    if let Err(error) = add_verdicts(app, &mut cluster.runtime.jobs).await {
+        tracing::debug!("cannot read the verdicts of recent jobs: {error}");
+    }
     Ok(cluster)
+}
+
+/// Only the store has a job's verdict, which may be given at any node, and long after the job has ended.
+async fn add_verdicts(app: &App, jobs: &mut [JobMetrics]) -> Result<(), StoreError> {
+    let ended = jobs.iter().filter(|it| it.status.is_final());
+    let ended = Vec::from_iter(ended.map(|it| it.job_id));
+    if ended.is_empty() {
+        return Ok(());
+    }
+    let recorded = app.store.jobs_with_records(ended).await?;
+    for line in jobs.iter_mut().filter(|it| recorded.contains(&it.job_id)) {
+        if let Some(stored) = app.store.job(line.job_id).await? {
+            line.condition = job_status::condition_of_stored(&stored, line.condition.key_removed);
+        }
+    }
+    Ok(())
 }
 
 /// Copies the metrics with at most `limit` workers.

@@ -167,6 +167,7 @@ fn jobs_and_results() -> Vec<Route> {
                 )
                 .query("after", count(), "with order=done: the last 'seq' received")
                 .query("values", flag(), "0 sends null in place of each value")
+                .query("misses", flag(), "1 adds what the program has lacked")
                 .query("items", flag(), "adds its item to each line")
                 .query(
                     "summary",

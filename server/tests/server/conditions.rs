@@ -1,7 +1,7 @@
 //! The `condition` of jobs and scripts, which every route must report alike.
 
 use serde_json::{Value, json};
-use shared::wire::{ResultStatus, ShardResult};
+use shared::wire::{ResultDetails, ResultStatus, ShardResult};
 
 use crate::keys::holder;
 use crate::long_shards::eventually;
@@ -57,6 +57,41 @@ async fn outcomes_are_the_same_in_all_routes_and_after_a_restart() {
     for (job, condition) in &ended {
         assert_everywhere(&server, job, condition).await;
     }
+}
+
+#[tokio::test]
+async fn verdict_shows_in_all_routes_and_in_the_name_of_a_download() {
+    let server = TestServer::start().await;
+    let (client, mut worker) = (&server.client, server.worker().await);
+    let job = client.submit(RUN, &json!({"code": "return 1"})).await;
+    let details = ResultDetails {
+        notes: vec!["a note".into()],
+        misses: serde_json::from_value(json!({"paths": ["a.txt"]})).unwrap(),
+        ..ResultDetails::default()
+    };
+    let result = ShardResult {
+        details: Some(Box::new(details)),
+        ..returned("1")
+    };
+    let assigned = worker.assigned().await;
+    worker.finish(&assigned, |_| result.clone()).await;
+    let pending = json!({"working": false, "outcome": "result", "verdict": "pending"});
+    assert_everywhere(&server, &job, &pending).await;
+
+    let path = format!("/api/jobs/{job}");
+    let record = client.get(&format!("{path}/misses")).await.json();
+    let verdict = json!({"recordId": record["recordId"], "doubt": "it lacked a.txt"});
+    client.post(&format!("{path}/verdict"), &verdict).await;
+    let rejected = json!({"working": false, "outcome": "doubted", "verdict": "rejected"});
+    assert_everywhere(&server, &job, &rejected).await;
+
+    let plain = client.get(&format!("{path}/results")).await;
+    let name = plain.headers["content-disposition"].to_str().unwrap();
+    assert!(name.ends_with("\"results.doubted.ndjson\""), "{name}");
+    let line = json!({"index": 0, "value": 1, "notes": ["a note"]});
+    assert_eq!(plain.json(), line);
+    let whole = client.get(&format!("{path}/results?misses=1")).await;
+    assert_eq!(whole.json()["misses"]["paths"], json!(["a.txt"]));
 }
 
 #[tokio::test]

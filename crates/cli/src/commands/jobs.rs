@@ -2,7 +2,9 @@
 
 use std::io::IsTerminal;
 
-use http_api::{IsoTime, JobCondition, JobOutcome, ScriptReport, SessionList, SessionStatus};
+use http_api::{
+    IsoTime, JobCondition, JobOutcome, ScriptReport, SessionList, SessionStatus, VerdictState,
+};
 use sdk::views::{JobMetricsView, JobView};
 use sdk::{CallError, JobAction};
 
@@ -162,8 +164,9 @@ fn failures_cell(shards: Option<u64>, threw: bool) -> String {
 
 /// Returns what the other cells leave out. Programs read the list, so its second column keeps the words of the API.
 fn condition_cell(condition: JobCondition) -> String {
-    let telling = [JobOutcome::Hit, JobOutcome::NoHit, JobOutcome::Doubted];
-    let outcome = condition.outcome.filter(|it| telling.contains(it));
+    let is_rejected = condition.verdict == Some(VerdictState::Rejected);
+    let is_telling = |it: &_| is_rejected || matches!(it, JobOutcome::Hit | JobOutcome::NoHit);
+    let outcome = condition.outcome.filter(is_telling);
     let word = outcome.and_then(JobOutcome::word).map(str::to_owned);
     Vec::from_iter(word.into_iter().chain(condition.remarks())).join("; ")
 }

@@ -22,7 +22,7 @@ use std::sync::Arc;
 
 use datasets::export::JsonKind;
 use http_api::{ControlState, JobState, JobStatus, ResultLine, ResultsEnd, TaskView};
-use sdk::{Client, Line, views};
+use sdk::{CallError, Client, Line, views};
 use serde_json::value::RawValue;
 use shared::job::OnShardError;
 use shared::outputs::{self, NameTemplate};
@@ -333,7 +333,8 @@ fn follow(
 ) -> Result<ResultsEnd, Failure> {
     let Reading { summary, screening } = reading;
     watch(client, job, |outage, progress| {
-        client.follow_results(job, from, POLL_FOREVER, |line| {
+        let is_screened = screening.is_superseded.is_some();
+        let take = |line: Result<Line<'_>, &CallError>| {
             let Some(line) = outage.observe(client, progress, line) else {
                 return Ok(());
             };
@@ -348,7 +349,11 @@ fn follow(
                 Err(WriteError::Fatal(failure)) => return Err(failure),
             }
             Ok(())
-        })
+        };
+        match is_screened {
+            true => client.follow_results_with_misses(job, from, POLL_FOREVER, take),
+            false => client.follow_results(job, from, POLL_FOREVER, take),
+        }
     })
 }
 

@@ -117,17 +117,18 @@ impl LateFiles<'_> {
         };
         if self.program.keeps_results() {
             let job = state.job_id.to_string();
-            self.client.follow_results(&job, 0, POLL_FOREVER, |line| {
-                let Ok(line) = line else {
-                    return Ok::<_, Failure>(());
-                };
-                let index = line.result.index.unwrap_or_default();
-                match missing_in(&line.result) {
-                    Some(missing) if index >= first => add_example(missing, index),
-                    Some(_) | None => ranges.push(0, index, index),
-                }
-                Ok(())
-            })?;
+            self.client
+                .follow_results_with_misses(&job, 0, POLL_FOREVER, |line| {
+                    let Ok(line) = line else {
+                        return Ok::<_, Failure>(());
+                    };
+                    let index = line.result.index.unwrap_or_default();
+                    match missing_in(&line.result) {
+                        Some(missing) if index >= first => add_example(missing, index),
+                        Some(_) | None => ranges.push(0, index, index),
+                    }
+                    Ok(())
+                })?;
         } else {
             for result in &outcome::examples_of_misses(self.client, &state.job_id.to_string())? {
                 if let Some((missing, index)) = missing_in(result).zip(result.index) {

@@ -216,6 +216,8 @@ pub(crate) async fn misses_outlast_a_retry_and_a_reuse_but_a_verdict_does_not(
         (&inherited.misses, inherited.verdict),
         (&ended.record.misses, None)
     );
+    let recorded = store.jobs_with_records(vec![job_id(3), job]).await;
+    assert_eq!(recorded.unwrap(), [job]);
     store.reopen_job(job).await.unwrap();
     assert_eq!(read(&*store, job).await.record, ended.record);
 }

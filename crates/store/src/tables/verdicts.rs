@@ -7,6 +7,7 @@ use super::backend::SqlStore;
 use crate::error::StoreFuture;
 use crate::findings::Findings;
 use crate::outcomes::REMOVED;
+use crate::sql::Param;
 use crate::verdicts::VerdictStore;
 
 impl<S: SqlStore> VerdictStore for S {
@@ -25,6 +26,17 @@ impl<S: SqlStore> VerdictStore for S {
                 })?;
             }
             Ok(is_stored)
+        })
+    }
+
+    fn jobs_with_records(&self, jobs: Vec<JobId>) -> StoreFuture<Vec<JobId>> {
+        self.query(move |db| {
+            let places = Vec::from_iter((1..=jobs.len()).map(|it| format!("${it}"))).join(", ");
+            let sql = format!(
+                r#"SELECT job FROM job_states WHERE job IN ({places}) AND checks LIKE '%"record":%'"#
+            );
+            let ids = Vec::from_iter(jobs.iter().map(|it| it.as_bytes() as &dyn Param));
+            db.all(&sql, &ids, |row| Ok(JobId::from_bytes(row.get("job")?)))
         })
     }
 }

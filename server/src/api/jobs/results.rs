@@ -36,7 +36,7 @@ use super::state;
 use crate::api::extract::ApiClient;
 use crate::api::stream_permit::StreamPermit;
 use crate::app::App;
-use crate::dispatch::Watch;
+use crate::dispatch::{Watch, job_status};
 use crate::http::problem::ApiError;
 use archive::Archive;
 use source::{Export, Input, Source};
@@ -81,6 +81,8 @@ struct Params {
     omits_values: bool,
     /// Send each result's item too.
     has_items: bool,
+    /// Send each result's record of misses, if it is kept.
+    has_misses: bool,
     csv_options: CsvOptions,
 }
 
@@ -124,6 +126,7 @@ impl Params {
         }
         Ok(Self {
             has_items,
+            has_misses: flag(query, "misses")?,
             summary,
             omits_values,
             format,
@@ -248,12 +251,11 @@ fn lacks_rows(stored: &StoredJob) -> bool {
     state::ending(stored) != Some(Ending::Done) || (skips && stored.progress.failed_shards > 0)
 }
 
-/// Names a download, so that a part of the results cannot pass for all of them.
+/// Names a download, so that a part of the results cannot pass for all of them, nor doubted results for right ones.
 fn file_name(stored: &StoredJob, extension: &str) -> String {
-    match lacks_rows(stored) {
-        false => format!("results.{extension}"),
-        true => format!("results.partial.{extension}"),
-    }
+    let partial = if lacks_rows(stored) { ".partial" } else { "" };
+    let doubted = job_status::doubt(stored).map_or("", |_| ".doubted");
+    format!("results{partial}{doubted}.{extension}")
 }
 
 /// Returns an error if the request asks for results that the server has already deleted. The results of function calls
@@ -438,6 +440,10 @@ impl Reader {
             let mut rows = self.rows().await?;
             if self.params.omits_values {
                 rows.iter_mut().for_each(|row| row.result.value = None);
+            }
+            if !self.params.has_misses {
+                let details = rows.iter_mut().flat_map(|row| &mut row.result.details);
+                details.for_each(|it| it.misses = None);
             }
             let mut page = Vec::new();
             if let Some(items) = self.items.clone() {

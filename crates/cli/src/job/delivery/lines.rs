@@ -1,5 +1,6 @@
 //! NDJSON and JSON output. Large results are downloaded into their lines, so the output needs no server.
 
+use std::borrow::Cow;
 use std::io::{self, Read, Write};
 
 use datasets::export::JsonKind;
@@ -43,7 +44,7 @@ impl<'c, W: Write> Lines<'c, W> {
                 .write_all(if is_started { b",\n" } else { b"[\n" })?;
         }
         let written = match self.resolved(&line.result) {
-            Ok(None) => Ok(self.to.write_all(line.text.trim_ascii_end())?),
+            Ok(None) => Ok(self.to.write_all(&without_misses(line))?),
             Ok(Some(mut text)) => Ok(io::copy(&mut text, &mut self.to).map(drop)?),
             Err(WriteError::Unavailable(reason)) => {
                 let error = json!({"type": "ResultUnavailable", "message": reason});
@@ -99,6 +100,17 @@ impl<'c, W: Write> Lines<'c, W> {
             self.to.write_all(end.as_bytes())?;
         }
         self.to.flush()
+    }
+}
+
+/// Returns a line without its `misses`, which are its last field, and only for this command.
+fn without_misses<'l>(line: &Line<'l>) -> Cow<'l, [u8]> {
+    let text = line.text.trim_ascii_end();
+    let is_field = |it: &[u8; 10]| it == br#","misses":"#;
+    let has_misses = line.result.misses.as_ref();
+    match has_misses.and_then(|_| text.array_windows().rposition(is_field)) {
+        Some(at) => [&text[..at], b"}"].concat().into(),
+        None => text.into(),
     }
 }
 
