@@ -221,7 +221,9 @@ test('a checked job with a reducer gets the library file of a later item, and re
   const { stdout, stderr } = await cluster(...checked, '--reducer', 'sum:n');
   assert.equal(JSON.parse(stdout).n, 103);
   assert.match(stderr, /Note: item 3: The job lacks own\.json/);
-  assert.match((await cluster(...checked)).stderr, /Note: item 3: The job lacks own\.json.* --file own\.json=PATH/);
+  const listed = await cluster(...checked);
+  assert.match(listed.stderr, /Note: item 3: The job lacks own\.json.* send it with --file/);
+  assert.deepEqual(Object.keys(rowsOf(listed.stdout)[3]), ['index', 'value', 'notes']);
 });
 
 test("the stand-in for path gives Node's results", async () => {
@@ -281,7 +283,7 @@ test("the user's own files are never discovered", async () => {
   write('asks.js', `export { encode } from '@jsquash/jpeg';
     export default async () => { if (!(await fetch('private.txt')).ok) throw new Error('no file') };`);
   const said = await failureOf('run', 'asks.js');
-  assert.match(said, /add --file private\.txt=PATH[^]*no file.*404, not among the job's files: private\.txt/);
+  assert.match(said, /private\.txt.* send it with --file[^]*no file.*404, not among the job's files: private\.txt/);
 });
 
 test('the PDF example finds its worker, and the photo example its WebAssembly', async () => {

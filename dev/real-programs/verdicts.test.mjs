@@ -22,12 +22,15 @@ const MISSES = [
   ['list:photos', 'project/work/photos/a.png', /photos/],
   ['list:ref', 'project/work/ref/unsent.txt', /ref/],
   ['probe:cache/#.bin,read:after.cfg', 'project/work/after.cfg', /after\.cfg/],
-  ['probe:parts/#.bin', 'project/work/parts/1199.bin', /1199\.bin/],
+  ['probe:parts/#.bin', 'project/work/parts/1199.bin', /parts\/.*\.bin/],
+  ['update:state.txt', 'project/work/state.txt', /state\.txt/],
   ['variable', undefined, /VERDICT_SCALE/],
 ];
-const SENT = ['ref/words.txt', '../above.txt', harness.path('home/own.txt')];
-const READ_SENT = 'read:ref/words.txt,read:../above.txt,read:~/own.txt';
-const FILE_FLAGS = SENT.flatMap((it) => ['--file', it]);
+const SENT = ['ref/words.txt', '../above.txt', harness.path('home/own.txt'), 'tree/a.txt'];
+// The last step replaces a file of an earlier run, which is no miss.
+const READ_SENT = 'read:ref/words.txt,read:../above.txt,read:~/own.txt,replace:earlier/run/out.txt';
+const LIST_TREE = 'list:tree,list:tree/empty';
+const FILE_FLAGS = SENT.with(-1, 'tree').flatMap((it) => ['--file', it]);
 const FUNCTIONS = {
   JavaScript: (steps) => ['function.mjs', '--arg', `steps=${steps}`],
   Python: (steps) => ['steps.py', '--arg', `steps=${steps}`],
@@ -62,6 +65,9 @@ async function assertRejected(job, outcome, doubt) {
   for (const [name, read] of Object.entries(READERS)) assert.match(await read(job), doubt, name);
   const state = await client.job(job).status();
   assert.deepEqual([state.condition.outcome, state.condition.verdict], [outcome, 'rejected']);
+  assert.ok(!state.doubt.includes(harness.path('home')), state.doubt);
+  const word = outcome === 'doubted' ? 'in doubt' : 'failed';
+  for (const filter of [[], ['--search', job]]) assert.match((await cluster(['jobs', ...filter])).stdout, new RegExp(`^${job}.* ${word}`, 'm'));
   const retried = await cluster(['retry', job]);
   assert.match(`${retried.code} ${retried.stderr}`, new RegExp(`^4 [^]*${doubt.source}`));
 }
@@ -80,7 +86,9 @@ function provide(file) {
 before(async () => {
   await harness.connect(2);
   for (const it of SENT) harness.write(path.relative(harness.directory, path.resolve(WORK, it)), 'sent');
-  for (const name of ['steps.py', 'steps.mjs']) fs.copyFileSync(path.join(SOURCES, name), path.join(WORK, name));
+  fs.mkdirSync(path.join(WORK, 'tree/empty'));
+  harness.write('project/work/earlier/run/out.txt', 'earlier');
+  for (const name of ['calls.py', 'steps.py', 'steps.mjs']) fs.copyFileSync(path.join(SOURCES, name), path.join(WORK, name));
   harness.write('project/work/function.mjs', "import { run } from './steps.mjs';\nexport default (_, { args }) => run(args.steps);\n");
   harness.write('project/work/script.mjs', `import fs from 'node:fs';\nimport { run } from './steps.mjs';
 fs.writeFileSync(process.argv[3], String(run(process.argv[2])));\n`);
@@ -108,7 +116,7 @@ for (const [runtime, program] of Object.entries(FUNCTIONS)) {
     const misses = MISSES.filter(([steps]) => steps !== 'list:ref' && (runtime !== 'WASI' || steps !== 'variable'));
     const steps = [READ_SENT, ...misses.map(([it]) => it)].join();
     const job = (await cluster(['run', '--detach', ...FILE_FLAGS, ...program(steps)])).stdout.trim();
-    assert.equal(Number(await client.job(job).result()), SENT.length);
+    assert.equal(Number(await client.job(job).result()), 3);
     for (const [steps, file, doubt] of misses) {
       const remove = provide(file);
       for (const [name, read] of Object.entries(READERS)) assert.match(await read(job), doubt, `${name}: ${steps}`);
@@ -125,9 +133,9 @@ for (const [runtime, program] of Object.entries(FUNCTIONS)) {
   });
 
   test(`the waiting command judges a ${runtime} program`, async () => {
-    const run = () => cluster(['run', ...FILE_FLAGS, ...program('list:ref,variable')]);
+    const run = () => cluster(['run', ...FILE_FLAGS, ...program(`list:ref,${LIST_TREE},variable`)]);
     const honest = await run();
-    assert.deepEqual([honest.code, Number(honest.stdout)], [0, 1], honest.stderr);
+    assert.deepEqual([honest.code, Number(honest.stdout)], [0, 3], honest.stderr);
     assert.deepEqual((await client.job(honest.job).status()).condition, { working: false, outcome: 'result' });
     for (const [, file, doubt] of MISSES.filter(([steps]) => ['list:ref', 'variable'].includes(steps))) {
       const remove = provide(file);
@@ -149,8 +157,8 @@ for (const script of SCRIPTS) {
       return { ...await cluster(['map', ...FILE_FLAGS, script, '{}', 'out/{#}', ':::', ...values]), written: fs.readdirSync('out') };
     };
     const steps = MISSES.map(([it]) => it);
-    const honest = await map([READ_SENT, ...steps]);
-    assert.deepEqual([honest.code, honest.written.length, fs.readFileSync('out/1', 'utf8')], [0, 1 + steps.length, '3'], honest.stderr);
+    const honest = await map([`${READ_SENT},${LIST_TREE}`, ...steps]);
+    assert.deepEqual([honest.code, honest.written.length, fs.readFileSync('out/1', 'utf8')], [0, 1 + steps.length, '5'], honest.stderr);
     for (const [name, read] of Object.entries(READERS)) assert.equal(await read(honest.job), '', name);
 
     const removals = MISSES.map(([, file]) => provide(file));
@@ -163,3 +171,21 @@ for (const script of SCRIPTS) {
     await assertRejected((await map(['exit', 'exit:'])).job, 'error', /2 of 2 items/);
   });
 }
+
+test('a Python call fails for each file that it misses or loses', async () => {
+  const env = { ...process.env, PYTHONPATH: path.join(ROOT, 'clients/python/src') };
+  const rows = [...MISSES, ['write:lost.txt', 'project/work/lost.txt', /lost\.txt/]];
+  const removals = rows.map(([, file]) => provide(file));
+  const steps = ['read:ref/words.txt,read:absent.txt', ...rows.map(([it]) => it)];
+  const child = spawn('python3', ['-B', 'calls.py', ...steps], { env: { ...env, VERDICT_SCALE: '3' }, stdio: ['ignore', 'pipe', 'inherit'] });
+  const [honest, ...outcomes] = JSON.parse((await child.stdout.toArray()).join(''));
+  for (const remove of removals) remove();
+  assert.equal(honest, '1');
+  // A call has no home directory unless it gets the variable.
+  rows.forEach(([steps, , doubt], at) => assert.match(outcomes[at], steps.includes('~') ? /variable HOME/ : doubt, steps));
+});
+
+test('a client cannot send a JavaScript module whose slots would repeat their random numbers', async () => {
+  const file = harness.write('project/work/draw.mjs', 'const rng = mulberry32(42);\nexport default () => rng();\n');
+  await assert.rejects(client.run(file, { units: 4 }), /random generator in `rng`/);
+});

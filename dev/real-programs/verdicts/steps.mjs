@@ -16,6 +16,13 @@ export function run(steps) {
       fs.mkdirSync(path.dirname(file), { recursive: true });
       fs.writeFileSync(file, 'result');
     }
+    if (verb === 'update') found += Number(fs.existsSync(file));
+    // A function cannot write.
+    if ((verb === 'update' || verb === 'replace') && process.argv?.[2]) {
+      fs.mkdirSync(path.dirname(file), { recursive: true });
+      fs.writeFileSync(file, 'state');
+      fs.unlinkSync(file);
+    }
     if (verb === 'exit') process.exit(3);
   }
   return found;

@@ -22,6 +22,11 @@ def run(steps: str) -> int:
             path.parent.mkdir(parents=True, exist_ok=True)
             path.write_text("result")
             path.read_text()
+        elif verb in ("update", "replace"):
+            found += verb == "update" and path.is_file()
+            path.parent.mkdir(parents=True, exist_ok=True)
+            path.write_text("state")
+            path.unlink()
         elif verb == "exit":
             sys.exit(3)
     return found

@@ -25,6 +25,12 @@ fn main() -> io::Result<()> {
                 path.parent().map(fs::create_dir_all).transpose()?;
                 fs::write(path, "result")?;
             }
+            "update" | "replace" => {
+                found += usize::from(verb == "update" && path.is_file());
+                path.parent().map(fs::create_dir_all).transpose()?;
+                fs::write(path, "state")?;
+                fs::remove_file(path)?;
+            }
             _ => process::exit(3),
         }
     }
