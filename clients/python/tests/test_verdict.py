@@ -371,6 +371,9 @@ def test_pool_that_fails_to_open_gets_no_note_that_there_was_none(directory, sta
     with start(directory, "multiprocessing.Pool(2, print, [multiprocessing.Queue()])", "--no-hybrid") as script:
         messages = script.communicate(timeout=120)[1]
     assert "CannotTravel" in messages and "no pool was replaced" not in messages
+    with start(directory, "multiprocessing.Pool(0)", "--hybrid") as script:
+        messages = script.communicate(timeout=120)[1]
+    assert "ValueError" in messages and "no pool was replaced" not in messages
 
 
 @pytest.mark.parametrize("guard", ['if __name__ == "__main__":', "if True:"])

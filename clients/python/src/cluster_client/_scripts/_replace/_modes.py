@@ -91,6 +91,7 @@ class Share:
 
     def _open_locally(self, original: Original, size_name: str) -> None:
         """Runs a pool's constructor, with the option `local_workers` as the default of its first parameter."""
+        self._block.has_pools = True  # The constructor may wait long for a fork server to import the script.
         _preload()
         size, *others = original.args or [original.keywords.pop(size_name, None)]
         if size is None:
