@@ -61,7 +61,7 @@ export default {
     "^[ ,\\\\]|^[;:.)\\]}+({%-][^0-9]*$|^[)\\]}][,;.:)]|^\\+.*\\+$|^<.*>$|^\\[.*\\]$",
     "^(?:~|\\.\\.?)?/[a-z_.-]+(?:/|$)|^[a-z]:[\\\\/]",
     "^\\$[a-z_{(]+[)}]?$|^\\$[{(]|\\$\\{\\w+[:}]|\\$\\(\\w+[ )]|\\{\\w*\\}|\\{\\{|%\\(\\w+\\)s|^.{0,24}%s.{0,12}$|\\.\\.\\.|\\*\\*\\*|xxxx|[\\x00-\\x1f\\x7f]",
-    "^(?:your|my|the|some|insert|enter|put|replace)[ _-]|^your|[ _-]here$|example|placeholder|change_?-?(?:me|it)|redacted|dummy",
+    "^(?:insert|enter|put|replace)[ _-][^0-9]*$|^(?:my|the|some)[ _-][^0-9]*(?:pass|pw|secret|token|key|value)[^0-9]*$|^your|[ _-]here$|example|placeholder|change_?-?(?:me|it)|redacted|dummy",
     "^(?:[a-z]+[ _.-]|my|new|old|test)?(?:pass|passw(?:or)?[dt]|passphrase|secret|token|key)s?$",
     "^[a-z_. ]*[_. ](?:pass|secret|token|key|pwd)[a-z_. ]*$|^(?:pass|secret|token|key)[a-z]*[_. ][a-z_. ]*$",
     "^(?:string|number|boolean|object|unknown|undefined|optional|required|hidden|default|disabled|enabled|prompt)$",
@@ -71,14 +71,19 @@ export default {
   "identifiers": [
     "^[A-Za-z]*[a-z](?:Pass|Secret|Token|Key|Pwd|Str)[A-Za-z]*$|^(?:[Pp]assword|[Ss]ecret|[Tt]oken)[A-Z][a-z][A-Za-z]*$"
   ],
-  "code": [
-    "^[\\w.:!&*$]*(?:\\(.*\\)|\\[.*\\]|<.*>)[?)]*$|^[\\w.]+[(\\[][\\w.]*$|[,;:{(\\[\\\\]$|^[&*!`$@][\\w.`]+$",
-    "^(?:[a-z_][a-z0-9_]{0,40}|[A-Z_][A-Z0-9_]{0,40}|[A-Za-z_]{1,40}\\d?)(?:\\??\\.(?:[a-z_][a-z0-9_]{0,40}|[A-Z_][A-Z0-9_]{0,40}|[A-Za-z_]{1,40}\\d?))+\\)*$",
-    "^(?:[A-Za-z]{0,16}_)+[A-Za-z]{0,16}\\d?\\)*$|^[a-z]+(?:[A-Z][a-z]+)+\\d?\\)*$|^(?:password|secret|token|key|value)\\d\\)*$"
-  ],
+  "code": {
+    "expression": [
+      "^[\\w.:!&*$]*(?:\\(.*\\)|\\[.*\\]|<.*>)[?)]*$|^[\\w.]+[(\\[][\\w.]*$|[,;:{(\\[\\\\]$|^[\\w.]+\\)+$",
+      "^[&*!`$@][A-Za-z_.`]+\\d?$|^\\$[A-Z_][A-Z0-9_]*$",
+      "^(?:(?:[a-z_][a-z0-9_]{0,40}|[A-Z_][A-Z0-9_]{0,40}|[A-Za-z_]{1,40}\\d?)\\??\\.)+(?:[a-z_][a-z0-9_]{0,40}[a-z_]|[A-Z_][A-Z0-9_]{0,40}|[A-Za-z_]{1,40}|(?:[A-Za-z_]*(?:_(?:pass|pwd?|secret|token|key|value)|[a-z](?:Pass|Secret|Token|Key|Value)|_(?:PASS|SECRET|TOKEN|KEY))|pass|secret|token|key|value)(?:word|WORD)?\\d)$"
+    ],
+    "variable": [
+      "^(?:[A-Za-z_]*(?:_(?:pass|pwd?|secret|token|key|value)|[a-z](?:Pass|Secret|Token|Key|Value)|_(?:PASS|SECRET|TOKEN|KEY))|pass|secret|token|key|value)(?:word|WORD)?\\d$"
+    ]
+  },
   "literals": {
     "quoted": "(?:SecretStr\\()?[br]?(?:\"([^\"\\n]+)(?:\"|$)|'([^'\\n]+)(?:'|$))",
-    "line": "([^\\s\"'][^\\s]*) *(?: #[^\\n]*)?(?:\\n|$)",
+    "line": "([^\\s\"'][^\\s]*) *(?: [#;][^\\n]*)?(?:\\n|$)",
     "word": "([^\\s\"'&;,`\\x00-\\x1f\\x7f-\\xff]+)",
     "element": "([^<\\n]+)</"
   },
@@ -88,6 +93,7 @@ export default {
       "before": "",
       "separator": "(?:: [\\w.\\[\\]| ]+=|:| *(?::=|=>|<-|=))\\s*",
       "literal": "quoted",
+      "code": [],
       "value": "any"
     },
     {
@@ -95,6 +101,7 @@ export default {
       "before": "(?:^|[^? ]) *[\"'][\\w.]*$",
       "separator": "[\"']\\]? *(?:=>|[:=])\\s*",
       "literal": "quoted",
+      "code": [],
       "value": "any"
     },
     {
@@ -102,6 +109,7 @@ export default {
       "before": "[(\\[][\"']$",
       "separator": "[\"'], *(?:default *= *)?",
       "literal": "quoted",
+      "code": [],
       "value": "mixed"
     },
     {
@@ -109,6 +117,7 @@ export default {
       "before": "[.\"']$",
       "separator": "(?:[\"'][)\\]])? *(?:\\|\\||\\?\\?|or) *",
       "literal": "quoted",
+      "code": [],
       "value": "mixed"
     },
     {
@@ -116,13 +125,15 @@ export default {
       "before": "--$",
       "separator": "(?:[\"'], *[\"']| )",
       "literal": "word",
+      "code": ["expression", "variable"],
       "value": "mixed"
     },
     {
       "about": "A line of an INI, properties or env file",
-      "before": "^(?:export )?[\\w.]*$",
+      "before": "^(?:export |set |ENV | *- )?[\\w.]*$",
       "separator": " *= *",
       "literal": "line",
+      "code": ["expression"],
       "value": "any"
     },
     {
@@ -130,6 +141,7 @@ export default {
       "before": "^ *(?:- )?[\\w.]*$",
       "separator": ": +",
       "literal": "line",
+      "code": ["expression"],
       "value": "any"
     },
     {
@@ -137,6 +149,7 @@ export default {
       "before": "^ +[\\w.]*$",
       "separator": " *= *",
       "literal": "line",
+      "code": ["expression", "variable"],
       "value": "mixed"
     },
     {
@@ -144,6 +157,7 @@ export default {
       "before": "",
       "separator": "=",
       "literal": "word",
+      "code": ["expression", "variable"],
       "value": "mixed"
     },
     {
@@ -151,6 +165,7 @@ export default {
       "before": "<$",
       "separator": ">",
       "literal": "element",
+      "code": ["expression"],
       "value": "any"
     }
   ],

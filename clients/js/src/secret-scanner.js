@@ -17,9 +17,9 @@
  * @property {Record<string, string[]>} values
  * @property {string[]} placeholders
  * @property {string[]} identifiers
- * @property {string[]} code
+ * @property {Record<string, string[]>} code
  * @property {Record<string, string>} literals
- * @property {{ before: string, separator: string, literal: string, value: string }[]} forms
+ * @property {{ before: string, separator: string, literal: string, code: string[], value: string }[]} forms
  * @property {{ name: string, description: string, word: string, pattern: string }[]} shapes
  */
 
@@ -72,13 +72,12 @@ export class Rules {
     this.#placeholders = anyOf(patterns.placeholders);
     this.#identifiers = anyOf(patterns.identifiers);
     this.columnValues = patterns.columnValues;
-    this.code = anyOf(patterns.code);
     this.words = new RegExp([...shapes.map(({ word }) => word), `(?:${words.join('|')})[\\w-]*`].join('|'), 'gi');
     this.shapes = shapes.map((shape) => ({ ...shape, pattern: new RegExp(`^${shape.pattern}`) }));
-    this.forms = forms.map(({ before, separator, literal, value }) => ({
+    this.forms = forms.map(({ before, separator, literal, code, value }) => ({
       before: new RegExp(before),
       after: new RegExp(`^${separator}${literals[literal]}`),
-      isQuoted: literal === 'quoted',
+      code: code.map((kind) => anyOf(patterns.code[kind])),
       value: anyOf(values[value]),
     }));
   }
@@ -194,7 +193,7 @@ export class Scanner {
     const [line, rest] = [unescaped((before + ending).slice(0, -name.length)).split('\n').pop() ?? '', unescaped(after)];
     const form = this.#rules.forms.find((it) => it.after.test(rest) && it.before.test(line));
     const value = form?.after.exec(rest)?.slice(1).find(Boolean);
-    if (form === undefined || value === undefined || (!form.isQuoted && this.#rules.code.test(value))) return;
+    if (form === undefined || value === undefined || form.code.some((it) => it.test(value))) return;
     const values = this.#values.get(name) ?? new Set();
     this.#values.set(name, values.add(value));
     if (values.size >= this.#columnValues) this.#columns.add(name);

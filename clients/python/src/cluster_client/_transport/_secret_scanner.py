@@ -50,7 +50,7 @@ class _Rules:
         self.values = {kind: any_of(it) for kind, it in PATTERNS["values"].items()}
         self.names = [(any_of(it["name"]), self.values[it["value"]]) for it in PATTERNS["names"]]
         self.placeholders, self.identifiers = any_of(PATTERNS["placeholders"]), any_of(PATTERNS["identifiers"])
-        self.code = any_of(PATTERNS["code"])
+        self.code = {kind: any_of(it) for kind, it in PATTERNS["code"].items()}
         self.forms = [
             (any_of([it["before"]]), any_of([it["separator"] + PATTERNS["literals"][it["literal"]]]), it)
             for it in PATTERNS["forms"]
@@ -159,7 +159,7 @@ class Scanner:
         for start_of_form, rest_of_form, form in self._rules.forms:
             if (found := rest_of_form.match(after)) and start_of_form.search(before):
                 value = found[found.lastindex or 0]
-                if form["literal"] == "quoted" or not self._rules.code.search(value):
+                if not any(self._rules.code[it].search(value) for it in form["code"]):
                     self.add(name, value, form["value"])
                 return
 

@@ -24,7 +24,7 @@ pub(super) struct Patterns {
     pub(super) values: BTreeMap<String, AnyOf>,
     pub(super) placeholders: AnyOf,
     pub(super) identifiers: AnyOf,
-    pub(super) code: AnyOf,
+    pub(super) code: BTreeMap<String, AnyOf>,
     pub(super) literals: BTreeMap<String, String>,
     pub(super) forms: Vec<Form>,
     pub(super) shapes: Vec<Shape>,
@@ -48,6 +48,7 @@ pub(super) struct Form {
     pub(super) before: String,
     pub(super) separator: String,
     pub(super) literal: String,
+    pub(super) code: Vec<String>,
     pub(super) value: String,
 }
 

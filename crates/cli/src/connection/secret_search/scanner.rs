@@ -143,7 +143,7 @@ impl Scanner {
         let (form, value) = FORMS.iter().find_map(|(form, start, rest)| {
             Some((form, rest.group(&after).filter(|_| start.matches(line))?))
         })?;
-        if form.literal != "quoted" && PATTERNS.code.matches(value) {
+        if form.code.iter().any(|it| PATTERNS.code[it].matches(value)) {
             return None;
         }
         let values = self.values.entry(name.clone()).or_default();
