@@ -9,6 +9,7 @@ import os
 import pickle
 import re
 import sys
+import threading
 import types
 import warnings
 import zipfile
@@ -19,7 +20,7 @@ import server
 
 from cluster_client import Cluster, ClusterExecutor, DeviceDiffers, SecretUpload
 from cluster_client._packing._packages._wheels import write_wheel
-from cluster_client._transport import _storage
+from cluster_client._transport import _columns, _storage
 from cluster_client._transport._named_secrets import named_secrets
 from cluster_client._transport._secret_scanner import Scanner
 from cluster_client._transport._secrets import UNPUBLISHED_WHEEL, Secrets
@@ -264,6 +265,22 @@ def test_names_of_columns_and_lists_of_names_are_no_secrets(state, client):
     with client(progress=False) as pool:
         assert list(pool.map(echo, rows, chunksize=1, buffersize=1)) == rows
         assert pool.submit(echo, ["password", "username"]).result() == ["password", "username"]
+
+
+@pytest.mark.parametrize(
+    ("client", "holder"),
+    [(Cluster, lambda it: {"token": it}), (ClusterExecutor, lambda it: Login("lab", it)), (ClusterExecutor, Settings)],
+)
+def test_a_loop_of_calls_shows_a_column_also_if_its_first_call_is_a_job(state, monkeypatch, client, holder):
+    is_judged, has_cell = threading.Event(), _columns.Columns.has_cell
+    monkeypatch.setattr(_columns.Columns, "has_cell", lambda *it: is_judged.set() or has_cell(*it))
+    monkeypatch.setattr(_columns, "_NEXT_CALL_SECONDS", 60)
+    rows = [holder(f"{TOKEN}{n}") for n in range(12)]
+    with client(progress=False) as pool:
+        first = pool.submit(echo, rows[0])
+        assert is_judged.wait(60)
+        futures = [first, *(pool.submit(echo, it) for it in rows[1:])]
+        assert [it.result() for it in futures] == rows
 
 
 @pytest.mark.parametrize(("origin", "names"), [(b"", []), (UNPUBLISHED_WHEEL, ["password"])])

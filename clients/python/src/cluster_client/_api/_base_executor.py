@@ -163,6 +163,7 @@ class BaseExecutor(Executor, ABC):
         named: Mapping[str, Any],
         submitted: Submitted,
     ) -> TaskFuture:
+        self._connection.secrets.columns.note_call(arguments, named)
         try:
             call = packer.call(arguments, named)
             definitions = packer.definitions()
@@ -222,7 +223,7 @@ class BaseExecutor(Executor, ABC):
             progress=MapProgress(keeps_first_job=name_of(function) not in self._mapped),
         )
         self._mapped.add(name_of(function))
-        self._connection.secrets.note_columns(iterables)
+        self._connection.secrets.columns.note_map(iterables)
         plan = MapPlan(
             function,
             self._tasks(batch_options),

@@ -17,15 +17,15 @@ import re
 import sys
 import zipfile
 from collections.abc import Iterable, Iterator, Mapping
-from itertools import islice
 from typing import NamedTuple
 from urllib.parse import quote
 
 from .._common._protocol import ARGUMENTS
 from .._errors import SecretUpload, has_consent
 from .._support import FIRST_ENVIRONMENT
+from ._columns import Columns
 from ._named_secrets import named_secrets
-from ._secret_scanner import PATTERNS, Finding, Scanner, any_of, snake_case
+from ._secret_scanner import PATTERNS, Finding, any_of, snake_case
 
 #: The server's minimum length for an API key. A shorter key is not masked, because it could match unrelated data.
 _MIN_KEY_LENGTH = 16
@@ -34,8 +34,6 @@ _VARIABLES = {kind: any_of(it) for kind, it in PATTERNS["variables"].items()}
 _ALLOWED = "CLUSTER_ALLOW_SECRETS"
 #: A line in the WHEEL file of a package that was not installed from an index, and so may be the user's own.
 UNPUBLISHED_WHEEL = b"Cluster-Origin: unpublished\n"
-#: The number of rows, and of fields in each, that show the columns of a map.
-_SAMPLED = 50
 _OPTION = re.compile(r"(-{0,2}[A-Za-z][\w.-]*)=(.*)|(--?[A-Za-z][\w.-]*)", re.DOTALL)
 #: The key with which this package's JSON marks binary data, whose value is base64 and must be searched as such.
 _BYTES_FIELD = b'"$bytes":'
@@ -77,8 +75,7 @@ class Secrets:
         #: much overlap between them.
         self.longest = max(map(len, self._masks), default=1)
         self._sources: dict[str, set[Source]] = {}
-        #: The columns in the calls so far. The last job of a map may have too few rows to show them.
-        self._columns: set[str] = set()
+        self.columns = Columns()
         self.refresh()
 
     def refresh(self) -> bool:
@@ -119,15 +116,6 @@ class Secrets:
 
         return Scan(content, frozenset(it for it in self._sources if any(map(occurs, _patterns(it)))))
 
-    def note_columns(self, iterables: Iterable[Iterable[object]]) -> None:
-        """Learns the columns of a map's lists of rows, because its first job may have a single row."""
-        scanner = Scanner(columns=self._columns)
-        for row in (it for rows in iterables if isinstance(rows, list | tuple) for it in islice(rows, _SAMPLED)):
-            fields = zip(getattr(row, "_fields", ()), row) if isinstance(row, tuple) else ()
-            for name, value in islice(row.items() if isinstance(row, dict) else fields, _SAMPLED):
-                if isinstance(name, str) and isinstance(value, str):
-                    scanner.add(name, value)
-
     def scan_file(self, content: bytes) -> Scan:
         """Does the same as `scan`, and also finds secrets by their names."""
         scan = self.scan(content)
@@ -136,7 +124,8 @@ class Secrets:
     def scan_job(self, content: bytes) -> Scan:
         """Does the same as `scan_file` for the JSON of a job."""
         scan = self.scan(content, has_base64=True)
-        return scan._replace(findings=named_secrets(scan.content, has_base64=True, columns=self._columns))
+        findings = named_secrets(scan.content, has_base64=True, columns=self.columns.names)
+        return scan._replace(findings=findings)
 
     def scan_wheel(self, content: bytes) -> Scan:
         """Masks the API key and finds other secrets in the files inside a wheel."""
@@ -177,7 +166,8 @@ class Secrets:
 
     def report_findings(self, subject: str, findings: Iterable[Finding], env: Mapping[str, str | None] | None) -> None:
         """Does the same as `report` for secrets that have a telling name or shape."""
-        if refused := [it for it in findings if not self._is_allowed(it.value, env, it.name)]:
+        refused = [it for it in findings if not self._is_allowed(it.value, env, it.name)]
+        if refused := [it for it in refused if not self.columns.has_cell(it.name, it.value)]:
             names = ",".join([*_allowed_names(), *dict.fromkeys(it.name for it in refused)])
             raise SecretUpload(
                 f"{subject} contains {refused[0].description}, which looks like a secret, so it was not sent. "
