@@ -4,10 +4,11 @@
  * Every request can be repeated safely, because each POST carries an `Idempotency-Key`.
  */
 
+import type { Fetch } from './agent-fetch.ts';
 import { ClusterError, withSetting } from './errors.ts';
 import { quoteLongIntegers } from './integers.ts';
 import { WaitNotices } from './notices.ts';
-import { type Fetch, OTHER_CERTIFICATE, splitFingerprint } from './pinning.ts';
+import { OTHER_CERTIFICATE, splitFingerprint } from './pinning.ts';
 import { checkEncryption } from './plain-http.ts';
 import { SecretSearch } from './secrets.ts';
 import { fetchFor } from './transport.ts';
@@ -106,7 +107,7 @@ export class Http {
     this.#maySendKey = allowPlainHttp;
     this.secrets = new SecretSearch(key, allowedSecrets);
     this.#base = baseOf(address);
-    this.#fetch = fetchFor(splitFingerprint(address)[1]);
+    this.#fetch = fetchFor(splitFingerprint(address)[1], this.#base.startsWith('http:') && !allowPlainHttp);
     this.#authHeaders = authHeadersOf(address, key);
     if (!/^[\x20-\x7e]+$/.test(key)) {
       throw new TypeError('The key contains invalid characters: copy it from CLIENT_API_KEY again');
@@ -306,10 +307,8 @@ export class Http {
       return new ClusterError(`${problem}. Raise the proxy's limit, or send smaller arguments`, { status });
     }
     const text = `${this.#base} answered with status ${String(status)}, but not as a cluster server does`;
-    const advice =
-      response?.redirected === true
-        ? `It redirects to ${response.url}: use the redirect's target as the address`
-        : 'Does its address include the base path?';
+    const target = response?.redirected === true ? response.url : response?.headers.get('location');
+    const advice = target ? `It redirects to ${target}: use the redirect's target as the address` : 'Does its address include the base path?';
     return new ClusterError(`${text}. ${advice}`, { status });
   }
 

@@ -2,27 +2,14 @@
 
 import type { Agent } from 'node:https';
 
+import { type Fetch, MAX_IDLE_MS, fetchWith } from './agent-fetch.ts';
+
 const MARK = '#sha256=';
 /** The server name (SNI) that selects the pinned certificate, which is the same at every address and is never renewed. */
 const PINNED_NAME = 'pinned.cluster.invalid';
 const CONNECT_LIMIT_MS = 10_000;
-/** As in Node's `fetch`, a connection that neither sends nor receives for this long has failed. */
-const SILENCE_LIMIT_MS = 300_000;
-/** Some servers and proxies close idle connections after 5 s, and a request sent just then is lost. */
-const MAX_IDLE_MS = 4_000;
-const STATUSES_WITHOUT_BODY = new Set([204, 205, 304]);
 /** The code of the error for a certificate with another fingerprint. */
 export const OTHER_CERTIFICATE = 'CERT_FINGERPRINT_MISMATCH';
-
-export interface Sending {
-  readonly method: string;
-  readonly headers: Readonly<Record<string, string>>;
-  readonly body: string | Uint8Array<ArrayBuffer> | null;
-  readonly signal: AbortSignal;
-}
-
-/** The part of `fetch` that the client uses. */
-export type Fetch = (url: string, sending: Sending) => Promise<Response>;
 
 /** Returns the address without a trailing slash, and its fingerprint if it has one. Throws for a damaged one. */
 export function splitFingerprint(address: string): [base: string, fingerprint: string | undefined] {
@@ -34,23 +21,9 @@ export function splitFingerprint(address: string): [base: string, fingerprint: s
   return [base.replace(/\/+$/, ''), digits?.toLowerCase()];
 }
 
-/** Returns a `fetch` that accepts only the certificate with this SHA-256, which Node's own has no option for. */
+/** Returns a `fetch` that accepts only the certificate with this SHA-256. */
 export function pinnedFetch(fingerprint: string): Fetch {
-  const [https, { Readable }] = [process.getBuiltinModule('https'), process.getBuiltinModule('stream')];
-  const agent = pinnedAgent(fingerprint);
-  return (url, { method, headers, body, signal }) =>
-    new Promise((resolve, reject) => {
-      const request = https.request(url, { agent, method, headers, signal, timeout: SILENCE_LIMIT_MS }, (response) => {
-        const { statusCode: status = 0, headersDistinct } = response;
-        const fields = Object.entries(headersDistinct).map(([name, values = []]): [string, string] => [name, values.join(', ')]);
-        const isEmpty = STATUSES_WITHOUT_BODY.has(status);
-        if (isEmpty) response.resume();
-        const stream = isEmpty ? null : (Readable.toWeb(response) as ReadableStream<Uint8Array>);
-        resolve(new Response(stream, { status, headers: fields }));
-      });
-      request.on('timeout', () => request.destroy(new Error('the connection is silent')));
-      request.on('error', reject).end(body ?? undefined);
-    });
+  return fetchWith('https', pinnedAgent(fingerprint));
 }
 
 /** An agent that gives a connection to a request only after its handshake has shown the expected certificate. */

@@ -1,14 +1,19 @@
 /** The choice of the function that sends a server's requests. */
 
-import { type Fetch, pinnedFetch } from './pinning.ts';
+import { type Fetch, MAX_IDLE_MS, fetchWith } from './agent-fetch.ts';
+import { pinnedFetch } from './pinning.ts';
 
 const CHUNK_BYTES = 256 << 10;
 
-/** Returns the `fetch` for an address with this fingerprint, or with none. A browser verifies certificates itself. */
-export function fetchFor(fingerprint: string | undefined): Fetch {
+/**
+ * Returns the `fetch` for an address with this fingerprint, or with none. A browser verifies certificates itself.
+ * `mustStayHere` keeps plain HTTP away from any proxy that the process has set up for its `fetch`.
+ */
+export function fetchFor(fingerprint: string | undefined, mustStayHere: boolean): Fetch {
   const { process } = globalThis as { process?: Partial<NodeJS.Process> };
   if (process?.getBuiltinModule === undefined) return (url, sending) => fetch(url, sending);
   if (fingerprint !== undefined) return pinnedFetch(fingerprint);
+  if (mustStayHere) return fetchWith('http', new (process.getBuiltinModule('http').Agent)({ keepAlive: true, timeout: MAX_IDLE_MS }));
   return (url, { body, ...sending }) => fetch(url, { ...sending, body: inChunks(body) });
 }
 

@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { setGlobalProxyFromEnv } from 'node:http';
 import { test } from 'node:test';
 
 import { ClusterError } from '../src/errors.ts';
@@ -21,6 +22,17 @@ void test('transient errors are retried with the same Idempotency-Key', async (t
   assert.match(String([...tags][0]), /^[0-9a-f]{32}$/);
   await http.request({ method: 'POST', path: '/api/jobs/run', body: '{}' });
   assert.notEqual(server.asked.at(-1)?.headers['idempotency-key'], [...tags][0]);
+});
+
+void test('a key for this machine goes through a proxy only if plain HTTP is allowed', async (t) => {
+  const start = (name: string) => mock(t, (_, response) => {
+    json(response, name);
+  });
+  const [server, proxy] = [await start('server'), await start('proxy')];
+  t.after(setGlobalProxyFromEnv({ http_proxy: proxy.address }));
+  assert.equal(await new Http(server.address, 'key').request({ path: '/' }), 'server');
+  assert.equal(proxy.asked.length, 0);
+  assert.equal(await new Http(server.address, 'key', 0, true).request({ path: '/' }), 'proxy');
 });
 
 void test('a login in the URL is sent as basic auth beside the key', async (t) => {
