@@ -209,6 +209,8 @@ pub enum DatasetError {
     ParquetColumn { name: String, found: &'static str },
     #[error("The workbook has more than {limit}; save it as CSV.")]
     WorkbookTooLarge { limit: &'static str },
+    #[error("Only hidden sheets have cells: {sheets}; set sheet=NAME to send one to volunteers.")]
+    HiddenSheets { sheets: String },
     #[error("The workbook cannot be read: {0}; open and save it again, or save it as CSV.")]
     Workbook(String),
     #[error(

@@ -56,10 +56,12 @@ pub enum CellType {
     Date,
     DayFirst,
     MonthFirst,
+    /// The column is left out of the items.
+    Skip,
 }
 
 impl CellType {
-    const ALL: [Self; 7] = [
+    const ALL: [Self; 8] = [
         Self::Text,
         Self::Number,
         Self::DecimalComma,
@@ -67,6 +69,7 @@ impl CellType {
         Self::Date,
         Self::DayFirst,
         Self::MonthFirst,
+        Self::Skip,
     ];
 
     pub(crate) const fn name(self) -> &'static str {
@@ -78,6 +81,7 @@ impl CellType {
             Self::Date => "date",
             Self::DayFirst => "day-first",
             Self::MonthFirst => "month-first",
+            Self::Skip => "skip",
         }
     }
 }

@@ -10,6 +10,7 @@ mod date;
 mod dialect;
 mod doubts;
 mod header;
+mod hidden;
 mod inference;
 mod merged;
 mod missing;
@@ -53,6 +54,14 @@ const MAX_NOTES: usize = 20;
 /// Maximum number of column names in an error message.
 const MAX_NAMES: usize = 50;
 
+/// What a workbook says about a sheet besides its cells.
+#[derive(Debug, Clone, Copy, Default)]
+struct Formatting<'s> {
+    merged: &'s [Dimensions],
+    /// Whether each column is hidden.
+    hidden: &'s [bool],
+}
+
 /// Reads delimited text, such as CSV.
 pub(crate) fn read_text(
     file: &File,
@@ -70,7 +79,13 @@ pub(crate) fn read_text(
         joined: None,
         trailing: 0,
     };
-    let mut summary = read(&mut table, &[], options, items, DataFormat::Csv)?;
+    let mut summary = read(
+        &mut table,
+        Formatting::default(),
+        options,
+        items,
+        DataFormat::Csv,
+    )?;
     if let Some((line, last)) = table.joined {
         summary.notes.push(format!(
             "Lines {line} to {last} are one row, because a quote joins them; set quote=none if they are separate rows"
@@ -93,8 +108,11 @@ pub(crate) fn read_workbook(
 ) -> Result<DatasetSummary, DatasetError> {
     let mut workbook = workbook::Workbook::open(file, items.max_bytes())?;
     let (mut sheet, note) = workbook.sheet(options.sheet.as_deref())?;
-    let merged = sheet.merged_ranges()?;
-    let mut summary = read(&mut sheet, &merged, options, items, DataFormat::Xlsx)?;
+    let formatting = Formatting {
+        merged: &sheet.merged_ranges()?,
+        hidden: &std::mem::take(&mut sheet.hidden),
+    };
+    let mut summary = read(&mut sheet, formatting, options, items, DataFormat::Xlsx)?;
     if let Some(line) = sheet.rounded {
         summary.notes.push(format!(
             "Line {line} has a number of more than 15 digits, which workbooks round; store such numbers as text"
@@ -107,16 +125,16 @@ pub(crate) fn read_workbook(
 
 fn read(
     table: &mut dyn Source,
-    merged: &[Dimensions],
+    formatting: Formatting<'_>,
     options: &Options,
     items: Items<'_>,
     format: DataFormat,
 ) -> Result<DatasetSummary, DatasetError> {
     if options.missing.is_empty() {
-        return read_rows(table, merged, options, items, format);
+        return read_rows(table, formatting, options, items, format);
     }
     let mut table = Blanked::new(table, &options.missing);
-    let mut summary = read_rows(&mut table, merged, options, items, format)?;
+    let mut summary = read_rows(&mut table, formatting, options, items, format)?;
     summary.notes.extend(table.unused_marks().map(|mark| {
         let mark = excerpt(mark.as_bytes());
         format!("No cell is '{mark}', which was given as the mark for missing values")
@@ -149,7 +167,7 @@ fn find_header(table: &mut dyn Source, requested: Header) -> Result<Layout, Data
 
 fn read_rows(
     table: &mut dyn Source,
-    merged: &[Dimensions],
+    Formatting { merged, hidden }: Formatting<'_>,
     options: &Options,
     mut items: Items<'_>,
     format: DataFormat,
@@ -179,7 +197,7 @@ fn read_rows(
         max_bytes: items.max_bytes(),
         covered: BTreeMap::new(),
     };
-    let (columns, mut doubts) = infer(table, &layout, options, &mut notes)?;
+    let (columns, mut doubts) = infer(table, &layout, hidden, options, &mut notes)?;
     if options.merged.is_none() {
         doubts.extend(table.covered.iter().filter_map(|(at, line)| {
             Some(doubts::about_merged(&columns[*at].as_ref()?.name, *line))
@@ -217,10 +235,12 @@ fn read_rows(
     Ok(summary)
 }
 
-/// Infers each column's type. Columns with neither a name nor any values become `None`.
+/// Infers each column's type. Columns that are skipped, or have neither a name nor any values, become `None`. A hidden
+/// column is skipped unless it has a requested type.
 fn infer(
     table: &mut dyn Source,
     layout: &Layout,
+    hidden: &[bool],
     options: &Options,
     notes: &mut Vec<String>,
 ) -> Result<(Vec<Option<Column>>, Vec<Doubt>), DatasetError> {
@@ -230,8 +250,12 @@ fn infer(
             .find(|(requested, _)| requested == name)
             .map(|(_, kind)| *kind)
     };
-    let infer = |name: &String| Inference::new(name.clone(), requested(name));
-    let mut columns: Vec<Inference> = layout.names.iter().map(infer).collect();
+    let kind_at = |at: usize| {
+        let if_hidden = (hidden.get(at) == Some(&true)).then_some(CellType::Skip);
+        requested(&layout.names[at]).or(if_hidden)
+    };
+    let infer = |(at, name): (usize, &String)| Inference::new(name.clone(), kind_at(at));
+    let mut columns: Vec<Inference> = layout.names.iter().enumerate().map(infer).collect();
     check_types(&options.types, layout)?;
     let has_short_rows = table.has_short_rows();
     let (mut has_label, mut first_row) = (false, None);
@@ -255,9 +279,19 @@ fn infer(
     }
     let notation = Notation::of(table.delimiter(), &columns);
     let has_names = layout.is_unnamed.contains(&false);
+    let mut withheld = Vec::new();
     let columns = columns.into_iter().zip(&layout.is_unnamed).zip(1..);
     let columns = columns.map(|((column, is_unnamed), number)| {
         if *is_unnamed && column.is_empty() {
+            return None;
+        }
+        if kind_at(number - 1) == Some(CellType::Skip) {
+            let name = &layout.names[number - 1];
+            withheld.extend(
+                requested(name)
+                    .is_none()
+                    .then(|| doubts::about_hidden(name)),
+            );
             return None;
         }
         let (column, doubt) = column.finish(notation, notes);
@@ -272,7 +306,8 @@ fn infer(
     let columns = Vec::from_iter(columns);
     let doubtful = (columns.iter().flatten())
         .filter_map(|(column, doubt)| Some((&column.name, doubt.as_ref()?)));
-    let doubts = doubts::of_columns(doubtful, layout.header_line.zip(first_row));
+    let mut doubts = doubts::of_columns(doubtful, layout.header_line.zip(first_row));
+    doubts.extend(withheld);
     let columns = columns.into_iter().map(|it| it.map(|(column, _)| column));
     Ok((columns.collect(), doubts))
 }

@@ -429,13 +429,21 @@ fn workbook(sheets: &[(&str, &str)]) -> Vec<u8> {
     let mut parts = Vec::new();
     for (number, (name, rows)) in (1..).zip(sheets) {
         let (rows, merged) = rows.split_at(rows.find("<mergeCells").unwrap_or(rows.len()));
-        names += &format!(r#"<sheet name="{name}" sheetId="{number}" r:id="r{number}"/>"#);
+        let (columns, rows) = rows.split_at(rows.find("<row").unwrap_or(0));
+        let state = if *name == "Hidden" {
+            "hidden"
+        } else {
+            "visible"
+        };
+        names += &format!(
+            r#"<sheet name="{name}" sheetId="{number}" state="{state}" r:id="r{number}"/>"#
+        );
         relations += &format!(
             r#"<Relationship Id="r{number}" Type="{RELATION}/worksheet" Target="worksheets/sheet{number}.xml"/>"#
         );
         parts.push((
             format!("xl/worksheets/sheet{number}.xml"),
-            format!("<worksheet><sheetData>{rows}</sheetData>{merged}</worksheet>"),
+            format!("<worksheet>{columns}<sheetData>{rows}</sheetData>{merged}</worksheet>"),
         ));
     }
     parts.push((

@@ -192,6 +192,14 @@ pub(super) fn about_merged(column: &str, line: u64) -> Doubt {
     in_column(column, message)
 }
 
+pub(super) fn about_hidden(column: &str) -> Doubt {
+    let message = format!(
+        "The column '{column}' is hidden, and was left out because volunteers could read it; set types={column}:skip \
+         to confirm that, or send it with its type, as in types={column}:text"
+    );
+    in_column(column, message)
+}
+
 fn in_column(column: &str, message: String) -> Doubt {
     Doubt {
         column: Some(column.to_owned()),

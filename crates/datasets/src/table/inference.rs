@@ -123,7 +123,7 @@ impl Inference {
         let is_various = self.odd.as_ref().is_some_and(|odd| odd.has_others);
         if kind == Kind::Formula
             || is_various && self.seen >= TEXT_SAMPLE_CELLS
-            || self.requested == Some(CellType::Text)
+            || matches!(self.requested, Some(CellType::Text | CellType::Skip))
         {
             return Ok(());
         }
@@ -346,7 +346,7 @@ fn as_requested(text: &[u8], kind: Kind, requested: CellType) -> Candidates {
                 marks: 0,
             };
         }
-        CellType::Boolean | CellType::Text => 0,
+        CellType::Boolean | CellType::Text | CellType::Skip => 0,
     };
     candidates
 }

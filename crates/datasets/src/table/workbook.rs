@@ -2,6 +2,7 @@
 
 use std::fs::File;
 use std::io::{self, Cursor, Read, Seek, SeekFrom, Write};
+use std::rc::Rc;
 
 use calamine::{
     DataRef, Dimensions, ExcelDateTime, Reader, SheetType, SheetVisible, Xlsx, XlsxError,
@@ -11,6 +12,7 @@ use zip::ZipArchive;
 use zip::result::ZipError;
 
 use super::classify::FORMULA;
+use super::hidden;
 use super::row::{Cell, Gap, Kind, Row, Source, Visit};
 use crate::error::DatasetError;
 
@@ -29,10 +31,12 @@ const MAX_COLUMNS: usize = 16_384;
 /// 2⁵³, above which a workbook's numbers may have lost digits.
 const LARGEST_EXACT: f64 = 9_007_199_254_740_992.0;
 
-type Book = Xlsx<Cursor<Vec<u8>>>;
+type Content = Cursor<Rc<[u8]>>;
+type Book = Xlsx<Content>;
 
 pub(super) struct Workbook {
     book: Book,
+    archive: ZipArchive<Content>,
     /// Size limit of one row.
     max_bytes: usize,
     /// Maximum number of sheets to probe.
@@ -52,7 +56,7 @@ impl Workbook {
             .map_err(zip_error)?
             .central_directory_start();
         align_times(&mut bytes, directory);
-        let mut archive = ZipArchive::new(Cursor::new(bytes)).map_err(zip_error)?;
+        let mut archive = ZipArchive::new(Content::new(bytes.into())).map_err(zip_error)?;
         if !archive
             .file_names()
             .any(|name| name.is_ok_and(|name| name.ends_with("workbook.xml")))
@@ -79,10 +83,11 @@ impl Workbook {
                     limit: "1 GiB unpacked",
                 })?;
         }
-        let book = Xlsx::new(archive.into_inner()).map_err(workbook_error)?;
+        let book = Xlsx::new(archive.clone().into_inner()).map_err(workbook_error)?;
         let max_probed = MAX_PROBED.min(MAX_PROBED_BYTES / largest) as usize;
         Ok(Self {
             book,
+            archive,
             max_bytes,
             max_probed,
         })
@@ -137,7 +142,9 @@ impl Workbook {
                     sheets: names.join(", "),
                 });
             }
-            None => tables.first().copied().or(filled.first()),
+            None => {
+                (tables.first().copied()).or(filled.iter().find(|(_, is_visible, _)| *is_visible))
+            }
         };
         let Some((name, ..)) = found else {
             return Err(match requested {
@@ -145,6 +152,7 @@ impl Workbook {
                     name: requested.to_owned(),
                     sheets: names(""),
                 },
+                None if !filled.is_empty() => DatasetError::HiddenSheets { sheets: names("") },
                 _ => DatasetError::Empty,
             });
         };
@@ -154,7 +162,9 @@ impl Workbook {
                 names(name)
             )
         });
-        let sheet = Sheet::new(&mut self.book, name.clone(), self.max_bytes);
+        let mut sheet = Sheet::new(&mut self.book, name.clone(), self.max_bytes);
+        sheet.hidden =
+            hidden::columns(&mut self.archive, name, MAX_COLUMNS).map_err(workbook_error)?;
         Ok((sheet, note))
     }
 }
@@ -187,6 +197,8 @@ pub(super) struct Sheet<'w> {
     pub(super) name: String,
     /// The first line with a number that may have lost digits.
     pub(super) rounded: Option<u64>,
+    /// Whether each column is hidden. It is empty while the sheet is only probed.
+    pub(super) hidden: Vec<bool>,
     max_bytes: usize,
 }
 
@@ -196,6 +208,7 @@ impl<'w> Sheet<'w> {
             book,
             name,
             rounded: None,
+            hidden: Vec::new(),
             max_bytes,
         }
     }

@@ -248,3 +248,29 @@ fn cells_that_a_workbook_leaves_open_are_in_doubt() {
     assert_eq!(values(&file, &["merged=fill"]), "10 10 null 10");
     assert_eq!(values(&file, &["merged=empty"]), "10 null null 10");
 }
+
+#[test]
+fn hidden_columns_and_sheets_are_read_only_on_request() {
+    let cell = |text: &str| format!(r#"<c t="inlineStr"><is><t>{text}</t></is></c>"#);
+    let row = |cells: [&str; 3]| format!("<row>{}</row>", cells.map(cell).concat());
+    let rows = row(["id", "salary", "part"]) + &row(["a", "private", "rail"]);
+    for attributes in [r#"hidden="1""#, r#"hidden="true""#, r#"width="0""#] {
+        let columns = format!(
+            r#"<cols><col min="1" max="1" hidden="0"/><col min="2" max="2" {attributes}/><col min="4" max="16384" hidden="1"/></cols>"#
+        );
+        let file = workbook(&[("Empty", ""), ("R&amp;D", &(columns + &rows))]);
+        let column = doubted(&file, &["types=salary:skip", "types=salary:text"]);
+        assert_eq!(column.as_deref(), Some("salary"));
+        assert_eq!(items(&file), [r#"{"id":"a","part":"rail"}"#]);
+        assert_eq!(values(&file, &["types=salary:skip,part:skip"]), r#""a""#);
+        assert_eq!(
+            values(&file, &["types=salary:text,part:skip"]),
+            r#""private""#
+        );
+    }
+    let list = "<row><c><v>7</v></c></row>";
+    let file = workbook(&[("Hidden", &rows), ("List", list)]);
+    assert_eq!(values(&file, &["header=none"]), "7");
+    let error = read(workbook(&[("Hidden", &rows)]), &[]).unwrap_err();
+    assert!(error.to_string().contains("sheet=NAME"), "{error}");
+}

@@ -22,7 +22,7 @@ pub(crate) struct InputArgs {
     /// A column whose cells are paths; each file is sent with its row (repeatable)
     #[arg(long, value_name = "NAME")]
     pub(super) file_column: Vec<String>,
-    /// Column types, like zip:text,price:number (also decimal-comma, boolean, date, day-first, month-first; repeatable) [default: inferred]
+    /// Column types, like zip:text,price:number (also decimal-comma, boolean, date, day-first, month-first, skip; repeatable) [default: inferred]
     #[arg(long)]
     types: Vec<String>,
     /// Line number of the header row, lines like 1-2 if a row of units follows it, or none [default: detected]
