@@ -227,14 +227,14 @@ impl EffectRunner {
         if self.sessions.is_leaving() {
             // The session continues on another node.
             if let Some(outbox) = outbox {
-                outbox.finish(ByeReason::ShuttingDown);
+                outbox.finish(async {}, ByeReason::ShuttingDown);
             }
             return;
         }
         let stored = self.parts.admin_actions.drained(session);
         match outbox {
             // The worker hears of the end only when a restart can no longer undo it.
-            Some(outbox) => outbox.finish_after(stored, session_ended()),
+            Some(outbox) => outbox.finish(stored, session_ended()),
             None => drop(tokio::spawn(stored)),
         }
     }

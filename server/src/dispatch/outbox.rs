@@ -73,17 +73,8 @@ impl Outbox {
         }
     }
 
-    /// Closes the connection with this reason once the queue is flushed; later messages are ignored.
-    pub(crate) fn finish(&self, reason: ByeReason) {
-        if self.frames.try_send(Waiting::Bye(reason)).is_ok() {
-            self.shared.is_finished.store(true, Ordering::Relaxed);
-        } else {
-            self.dismiss(ByeReason::TooSlow);
-        }
-    }
-
-    /// As [`Self::finish`], but the worker hears of it only after `ready`. Dismissals are ignored from now on.
-    pub(crate) fn finish_after(
+    /// Closes the connection with this reason once `ready` has ended and the queue is flushed. Dismissals are ignored from now on.
+    pub(crate) fn finish(
         &self,
         ready: impl Future<Output = ()> + Send + 'static,
         reason: ByeReason,
@@ -176,7 +167,7 @@ mod tests {
     async fn finish_flushes_frames_and_ignores_later_dismissal() {
         let (outbox, mut outgoing) = outbox();
         outbox.send_encoded(vec![1]);
-        outbox.finish(ByeReason::Full);
+        outbox.finish(async {}, ByeReason::Full);
         outbox.dismiss(ByeReason::Replaced);
         assert_eq!(outgoing.next().await, Ok(vec![1]));
         assert_eq!(outgoing.next().await, Err(ByeReason::Full));
