@@ -65,28 +65,16 @@ async function nativeDigest(data) {
   return new Uint8Array(await crypto.subtle.digest('SHA-256', isBlob ? await data.arrayBuffer() : data));
 }
 
-/**
- * Whether a download that has just ended is known to have come from the HTTP cache, and so caused no traffic. WebKit's workers
- * report all sizes as 0, so a `transferSize` of 0 alone proves nothing.
- * @param {string} url
- * @param {number} startedAt by `performance.now()`. A full buffer takes no new entries, so the last one may be of an earlier download
- */
-function wasCached(url, startedAt) {
-  const entry = /** @type {PerformanceResourceTiming | undefined} */ (performance.getEntriesByName(url).pop());
-  return entry !== undefined && entry.startTime >= startedAt && entry.transferSize === 0 && entry.decodedBodySize > 0;
-}
-
 class Download {
   /**
    * @param {string} url
    * @param {string} token
-   * @param {RequestCache} cache
-   * @param {AbortSignal} [signal]
+   * @param {{ isOfItem?: boolean, signal?: AbortSignal }} options
    */
-  constructor(url, token, cache, signal) {
+  constructor(url, token, { isOfItem = false, signal } = {}) {
     this.url = url;
     this.token = token;
-    this.cache = cache;
+    this.isOfItem = isOfItem;
     this.signal = signal;
     this.reservation = new Reservation();
     /** @type {Blob[]} */
@@ -138,6 +126,7 @@ class Download {
     this.reservation.spend(REQUEST_BYTES);
     /** @type {Record<string, string>} */
     const headers = { 'x-worker-token': this.token };
+    if (this.isOfItem) headers['x-item-file'] = '1';
     if (isLimited) headers['x-max-bytes'] = String(allowed);
     if (this.received > 0) headers['range'] = `bytes=${this.received}-`;
     if (this.received > 0 && this.tag) headers['if-range'] = this.tag;
@@ -148,9 +137,8 @@ class Download {
       timer = setTimeout(() => control.abort(), DOWNLOAD_STALL_MS);
     };
     try {
-      // The HTTP cache may supply the start of an interrupted download, which would be charged like traffic.
-      const cache = this.received > 0 || isLimited ? 'no-store' : this.cache;
-      const response = await fetch(this.url, { headers, cache, signal: control.signal });
+      // Browsers do not reliably tell which bytes their HTTP cache has supplied, so those would be charged like traffic.
+      const response = await fetch(this.url, { headers, cache: 'no-store', signal: control.signal });
       if (response.status === 204) return 'empty';
       if (!response.ok) return response.status < 500 && response.status !== 429 ? 'denied' : 'broken';
       if (response.status === 202) {
@@ -205,7 +193,7 @@ class Download {
       payUpTo(Math.max(paid, arrived + estimateInFlight(arrived, lastChunkAt - startedAt, rest)));
     }
     if (this.received < (this.size ?? 0)) throw new Error('The response has ended early.');
-    payUpTo(this.cache !== 'no-store' && wasCached(this.url, startedAt) ? 0 : this.received - start);
+    payUpTo(this.received - start);
   }
 
   /** @param {Uint8Array<ArrayBuffer>} chunk */
@@ -242,7 +230,7 @@ class Download {
  * @returns {Promise<Blob | ArrayBuffer>}
  */
 async function fetchFile(url, token, isPersistent) {
-  const download = new Download(url, token, isPersistent ? 'default' : 'no-store');
+  const download = new Download(url, token, { isOfItem: !isPersistent });
   await download.run(1);
   return !isPersistent && download.received > 0 && download.received <= MAX_BUFFERED_BYTES ? download.buffer() : download.blob();
 }
@@ -252,7 +240,7 @@ async function fetchFile(url, token, isPersistent) {
  * @param {string} token
  */
 async function fetchText(url, token) {
-  const download = new Download(url, token, 'default');
+  const download = new Download(url, token);
   await download.run(1);
   return new TextDecoder().decode(await download.buffer());
 }
@@ -266,7 +254,7 @@ async function fetchText(url, token) {
  * @returns {Promise<ArrayBuffer | undefined>}
  */
 async function fetchCheckpoint(url, token, signal) {
-  const download = new Download(url, token, 'no-store', signal);
+  const download = new Download(url, token, { signal });
   return (await download.run(8)) ? download.buffer() : undefined;
 }
 

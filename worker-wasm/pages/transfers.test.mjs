@@ -22,7 +22,7 @@ function tab({ limit = Infinity, storage = new Map(), speed = 1, performance = c
   const localStorage = { getItem: (key) => storage.get(key), setItem: (key, value) => storage.set(key, value) };
   const scope = {};
   const faster = (callback, ms) => setTimeout(callback, ms > 500 ? ms / speed : ms);
-  const run = new Function('globalThis', 'performance', 'setTimeout', 'localStorage', `${source}\nreturn { addTraffic, wasCached, uplink };`);
+  const run = new Function('globalThis', 'performance', 'setTimeout', 'localStorage', `${source}\nreturn { addTraffic, uplink };`);
   const inner = run(scope, performance, faster, localStorage);
   scope.storeTraffic = (day, bytes) => sleep(0).then(() => inner.addTraffic(day, bytes));
   scope.setDataLimit(1, limit);
@@ -37,16 +37,17 @@ async function serve(context, handler) {
 }
 
 // Responds with `statuses` in turn, and then stores what it gets. `fail` gets each request that exceeds `most` bytes.
-// `onRequest` sees each piece first. Requests go to `nodes` in turn.
-async function target(context, { statuses = [], most = Infinity, fail = (request) => request.destroy(), keepsParts = true, nodes = 1, onRequest } = {}) {
+// `onRequest` sees each piece first. Requests go to `nodes` in turn. The pieces that have a number in `lossesAt` find no draft.
+async function target(context, { statuses = [], most = Infinity, fail = (request) => request.destroy(), keepsParts = true, nodes = 1, lossesAt = [], onRequest } = {}) {
   const control = new AbortController();
   const link = { carried: 0, failures: 0, token: 'token', control, signal: control.signal, hashOf: async (it) => hashOf(Buffer.from(await it.arrayBuffer())) };
   const drafts = new Map();
-  let requests = 0;
+  let [requests, pieces] = [0, 0];
   link.url = await serve(context, (request, response) => {
     const { 'upload-id': id = Math.random(), 'upload-length': length, 'upload-offset': offset } = request.headers;
     const respond = (status, json) => response.writeHead(status, { 'content-type': 'application/json' }).end(JSON.stringify(json));
     const name = `${requests++ % nodes} ${id}`;
+    if (offset && lossesAt.includes(++pieces)) drafts.clear();
     const before = drafts.get(name) ?? Buffer.alloc(0);
     if (length && Number(offset) !== before.length) return respond(202, { offset: before.length });
     onRequest?.(Number(request.headers['content-length']));
@@ -169,9 +170,14 @@ test('pieces take two seconds at most on a slow link, so a proxy that buffers th
   assert.deepEqual(Array(6).fill(40e6).map(secondsAt).pop().toFixed(2), '0.25');
 });
 
-test('an upload whose pieces reach different nodes goes in one request', async (context) => {
-  assert.deepEqual(await uploadLarge(tab(), await target(context, { nodes: 2 })), { $file: hashOf(large) });
-});
+for (const [fault, options] of [['reach different nodes', { nodes: 2 }], ['are lost twice', { lossesAt: [3, 6] }]]) {
+  test(`an upload whose pieces ${fault} stays in pieces, which a lowered limit can stop`, async (context) => {
+    const sizes = [];
+    const link = await target(context, { ...options, onRequest: (bytes) => sizes.push(bytes) });
+    assert.deepEqual(await uploadLarge(tab({ limit: 1e9, speed: 10 }), link), { $file: hashOf(large) });
+    assert.equal(Math.max(...sizes), 512 * 1024);
+  });
+}
 
 test('each piece is stored as charged before it arrives, and an abort charges no further one', async (context) => {
   const scope = tab({ limit: 1e9 });
@@ -227,18 +233,15 @@ test('a dormant worker closes its download, and continues it when it wakes', asy
   assert.equal(await download, hashOf(large));
 });
 
-test('a download is cached only if its own entry proves that', () => {
-  const entries = [];
-  const performance = { getEntriesByName: () => [...entries] };
-  const { wasCached } = tab({ performance });
-  for (const [browser, entry, expected] of [
-    ['Chromium, from the network', { transferSize: 100300, decodedBodySize: 100000 }, false],
-    ['WebKit, from anywhere', { transferSize: 0, decodedBodySize: 0 }, false],
-    ['Safari before 16.4', {}, false],
-    ['Chromium, from the cache', { transferSize: 0, decodedBodySize: 100000 }, true],
-  ]) {
-    entries.push({ ...entry, startTime: 5 });
-    assert.equal(wasCached('file', 5), expected, browser);
+test('no download uses the HTTP cache, and only those of items skip the queue of the server', async (context) => {
+  const seen = [];
+  const url = await serve(context, ({ headers }, response) => {
+    seen.push([headers.pragma, headers['x-item-file']]);
+    response.end('content');
+  });
+  for (const scope of [tab(), tab({ limit: 1e9 })]) {
+    for (const isPersistent of [true, false]) await scope.fetchFile(url, 'token', isPersistent);
+    await scope.fetchText(url, 'token');
+    assert.deepEqual(seen.splice(0), [['no-cache', undefined], ['no-cache', '1'], ['no-cache', undefined]]);
   }
-  assert.equal(wasCached('file', 6), false, 'the entry of an earlier download');
 });

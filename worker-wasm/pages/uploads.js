@@ -22,9 +22,8 @@ const STALL_MS = 45000;
 const STALL_FACTOR = 8;
 /** The largest socket buffer of common systems. */
 const SOCKET_BUFFER_BYTES = 4e6;
-/** Once the server has lost the start of one upload this often, all go in one request each for a while. */
-const MAX_LOSSES = 2;
-const WHOLE_REQUESTS_MS = 10 * 60000;
+/** A load balancer may spread requests over nodes, of which one has the upload. It counts as lost after this many tries to reach that. */
+const MAX_MISSES = 32;
 
 /**
  * @typedef {{ status: number, json: { offset?: number, hash?: string, error?: string } | null }} UploadResponse
@@ -55,8 +54,6 @@ export class Uplink {
     this.delivered = 0;
     /** A size that a proxy has accepted after it refused a larger one. */
     this.maxRequest = Infinity;
-    /** Until this time, a load balancer is taken to spread the pieces of an upload over several nodes. */
-    this.scattersUntil = 0;
     this.uploads = 0;
     /** @type {((value?: unknown) => void)[]} */
     this.waiting = [];
@@ -74,7 +71,6 @@ export class Uplink {
   }
 
   nextPieceBytes() {
-    if (Date.now() < this.scattersUntil) return this.maxRequest;
     const window = Math.min(this.rate * WINDOW_SECONDS, this.maxInFlight(this.rate), MAX_PIECE_BYTES);
     return Math.max(MIN_PIECE_BYTES, Math.min(window / this.uploads, window - this.inFlight, this.maxRequest));
   }
@@ -111,7 +107,8 @@ export class Upload {
     this.ceiling = Infinity;
     this.wasTooLarge = false;
     this.failures = 0;
-    this.losses = 0;
+    /** How often a piece may still be repeated at once, because pieces are known to reach other nodes. */
+    this.repeats = 0;
   }
 
   /**
@@ -165,8 +162,10 @@ export class Upload {
       this.advance(arrived, bytes);
       return undefined;
     }
+    if (arrived < 0 && !hasFailed && this.repeats-- > 0) return undefined;
     // A proxy may pass on only whole requests, and may refuse a large one by closing its connection.
-    if (hasFailed && arrived === 0) this.ceiling = Math.max(MIN_PIECE_BYTES, Math.min(bytes, MAX_PIECE_BYTES) / 4);
+    if (hasFailed && arrived === 0) this.ceiling = Math.max(MIN_PIECE_BYTES, bytes / 4);
+    else if (arrived < 0 && (await this.isOnAnotherNode())) this.repeats = MAX_MISSES;
     else this.restart();
     await this.pause();
     return undefined;
@@ -179,6 +178,7 @@ export class Upload {
   advance(arrived, bytes) {
     this.offset += arrived;
     this.failures = 0;
+    if (this.repeats > 0) this.repeats = MAX_MISSES;
     this.isMended ||= arrived !== bytes;
     if (this.wasTooLarge) this.uplink.maxRequest = this.ceiling;
     else this.ceiling *= 1.1;
@@ -186,12 +186,19 @@ export class Upload {
     this.target.onProgress?.(this.offset);
   }
 
-  /** Begins again, because the server has restarted, or the piece has reached another node. */
+  /** Whether any node has the start of the upload, after one has not. */
+  async isOnAnotherNode() {
+    for (let misses = 0; misses < MAX_MISSES; misses++) {
+      const { status, json } = await this.askForOffset();
+      if (status !== 202) break;
+      if ((json?.offset ?? 0) >= this.offset) return true;
+    }
+    return false;
+  }
+
+  /** Begins again, because the server has restarted or has dropped the upload. */
   restart() {
-    [this.offset, this.id, this.isMended] = [0, String(Math.random()), false];
-    if (++this.losses < MAX_LOSSES) return;
-    this.uplink.scattersUntil = Date.now() + WHOLE_REQUESTS_MS;
-    if (!this.wasTooLarge) this.ceiling = Infinity;
+    [this.offset, this.id, this.isMended, this.repeats] = [0, String(Math.random()), false, 0];
   }
 
   /** Waits after a failure, and lets another upload go meanwhile. */

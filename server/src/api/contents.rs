@@ -32,6 +32,9 @@ const IMMUTABLE: (header::HeaderName, &str) = (
     "private, max-age=31536000, immutable",
 );
 
+/// The request header that marks the file of an item. A running shard waits for it, so it skips the queue of downloads.
+const ITEM_FILE: &str = "x-item-file";
+
 /// Media type of the runtime bundles of other languages.
 const BUNDLE_TYPE: &str = "application/x-pack";
 const TEXT_TYPE: &str = "text/plain; charset=utf-8";
@@ -77,8 +80,7 @@ pub(crate) async fn show(
         }
         Content::File => {
             let file = app.storage.file(hash, &Reader::AssignedWorker).await?;
-            // Tabs bypass their HTTP cache for the files of items, which running shards wait for.
-            let is_of_item = headers.contains_key(header::PRAGMA);
+            let is_of_item = headers.contains_key(ITEM_FILE);
             let response = serve(file.ok_or(ApiError::UnknownContent)?, request).await?;
             let response = ranges::within_limit(&headers, response);
             Ok(match is_of_item {
