@@ -88,13 +88,17 @@ fn row(worker: &WorkerMetrics, metrics: &ClusterMetrics, list: &WorkerList) -> R
     let busy_slots = max_slots.saturating_sub(worker.available_slots);
     let mean = (work.completed_jobs > 0)
         .then(|| duration(worker.avg_duration_ms.0.round() as u64) + " each");
-    let contribution = listed.and_then(|it| it.device.contribution);
+    // A device's totals span its tabs and visits, as on its own page. A worker's statistics do not.
+    let contribution = listed
+        .and_then(|it| it.device.contribution)
+        .or_else(|| Some(away?.contribution));
+    let shards = contribution.map_or(work.completed_shards, |it| it.shards);
     row.cells.extend([
         state(word, worker.state == WorkerPresence::Busy, paused_by),
         job_link(condition.current_job_id, &metrics.runtime.jobs),
         or_dash(connected.then(|| format!("{busy_slots} of {max_slots}"))),
         vec![
-            piece("span", grouped(work.completed_shards)),
+            piece("span", grouped(shards)),
             piece("span.hint.more", mean.unwrap_or_default()),
         ],
         or_dash(contribution.map(|it| duration((1000.0 * it.compute_seconds.0) as u64))),

@@ -7,7 +7,8 @@ use testkit::{ApiClient, Page, WorkerTab};
 
 use crate::accessibility;
 use crate::client_page::{create_invite, go, open_signed_in};
-use crate::cluster::{Cluster, JOB_LIMIT, text};
+use crate::cluster::{Cluster, JOB_LIMIT, KEY, text};
+use crate::dashboard::open_as;
 use crate::groups::{SHARDS, assert_right, invite_to, shows_group, submit};
 
 const NAME: &str = "<b>Ada's</b> laptop";
@@ -102,6 +103,11 @@ async fn member_returns(mut cluster: Cluster, sql: impl Fn(&str) -> Result<u64>)
         &json!({"deviceName": "Lab PC"}),
     )?;
     shows(page, "#given-name", "Lab PC").await?;
+    // The server has restarted since the first job, which counts all the same.
+    let dashboard = open_as(&cluster.browser, api.base(), KEY, "devices").await?;
+    let total = (2 * SHARDS).to_string();
+    shows(&dashboard, "#workers [data-label=Shards]", &total).await?;
+    dashboard.goto("about:blank").await?;
 
     page.goto("about:blank").await?;
     pass_days(31)?;

@@ -568,14 +568,20 @@ fn leaving_or_dismissal_offers_retry_or_invite_input() {
 }
 
 #[test]
-fn statistics_are_hidden_after_leaving_without_results() {
+fn statistics_are_hidden_after_leaving_without_results_or_for_another_tab() {
     let after = |done| {
         let mut left = status(LinkView::Left);
         left.done = done;
         working(left).view().is_work_shown
     };
     assert!(!after(0) && after(1));
-    assert!(working(status(LinkView::Joined)).view().is_work_shown);
+    let mut state = working(RuntimeStatus {
+        done: 1,
+        ..status(LinkView::Joined)
+    });
+    assert!(state.view().is_work_shown);
+    state.apply(Event::Displaced);
+    assert!(!state.view().is_work_shown, "its counts would be outdated");
 }
 
 #[test]

@@ -216,7 +216,10 @@ impl State {
             },
             is_work_shown: match mode {
                 Mode::Preparing | Mode::Blocked | Mode::Ready => false,
-                Mode::Left | Mode::Dismissed => status.is_some_and(|status| status.done > 0),
+                // The counts go on in the tab that has taken over.
+                Mode::Left | Mode::Dismissed => {
+                    !self.is_displaced && status.is_some_and(|status| status.done > 0)
+                }
                 Mode::Connecting
                 | Mode::Checking
                 | Mode::Idle
