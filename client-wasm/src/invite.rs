@@ -28,6 +28,8 @@ pub struct LatestInvite {
     /// Whether the server had a self-signed certificate then.
     #[serde(default)]
     pub is_self_signed: bool,
+    /// Its address for keys then, if that ends in a fingerprint.
+    pub pinned_url: Option<String>,
 }
 
 impl LatestInvite {
@@ -40,6 +42,16 @@ impl LatestInvite {
             InviteState::Expired => Some("This invite has expired."),
             InviteState::UsedUp => Some("This invite has reached its device limit."),
         }
+    }
+
+    /// Appends the server's fingerprint to an HTTPS link. `cluster join` trusts the server by it, and browsers ignore it.
+    pub fn pinned(&self, link: &str) -> String {
+        let address = self
+            .pinned_url
+            .as_ref()
+            .filter(|_| link.starts_with("https:"));
+        let fragment = address.and_then(|it| it.get(it.find('#')?..));
+        format!("{link}{}", fragment.unwrap_or_default())
     }
 
     pub fn countdown(&self, now: UnixMillis) -> String {
@@ -159,6 +171,13 @@ mod tests {
                 serde_json::from_value(json!({"label": "", "endsAt": 61_000, "created": created}))
                     .unwrap();
             assert_eq!(invite.links()[0].is_loopback(), is_loopback, "{host}");
+            let pinned = LatestInvite {
+                pinned_url: Some("https://h#sha256=ab".into()),
+                ..invite.clone()
+            };
+            assert_eq!(pinned.pinned("https://h/j/x"), "https://h/j/x#sha256=ab");
+            assert_eq!(pinned.pinned("http://h/j/x"), "http://h/j/x");
+            assert_eq!(invite.pinned("https://h/j/x"), "https://h/j/x");
             assert_eq!(
                 invite.countdown(UnixMillis(0)),
                 "Lets devices in for another 1:01."

@@ -1,5 +1,6 @@
 //! The section of a form that shows its equivalent commands.
 
+use http_api::Connection;
 use leptos::prelude::*;
 use leptos::task::spawn_local;
 
@@ -7,6 +8,8 @@ use crate::commands;
 use crate::components::copy::copy_button;
 use crate::components::elements::{Element, block, el, fold};
 use crate::components::field::{Text, text};
+use crate::components::polled::{ON_DEMAND, Polled};
+use crate::invite::is_loopback;
 use crate::local_run::with_packages;
 use crate::store::Store;
 
@@ -35,6 +38,12 @@ pub(crate) fn equivalent_commands(
             }),
         }
     });
+    let connection = Polled::<Connection>::new("api/connection".into(), || ON_DEMAND);
+    // On the server's own machine, plain HTTP needs no fingerprint.
+    let pinned = text(move || {
+        let is_local = host().is_some_and(|it| it.starts_with("http:") && is_loopback(&it));
+        connection.get()?.pinned_url.clone().filter(|_| !is_local)
+    });
     let command = |id, title, content| {
         el("div")
             .shown_if(move || completed.with(Option::is_some))
@@ -59,13 +68,18 @@ pub(crate) fn equivalent_commands(
     .child(command(
         cluster_id,
         "With the cluster command",
-        text(move || Some(commands::cluster(&completed.get()?, &input, &host()?))),
+        text(move || Some(commands::cluster(&completed.get()?, &input, &pinned.get().or_else(host)?))),
     ))
     .child(command(
         curl_id,
         "With curl",
         text(move || Some(commands::curl(&completed.get()?, &host()?))),
     ))
+    .child(
+        el("p.hint")
+            .text("For this server's self-signed certificate, curl needs HTTPS and --cacert with a copy of that certificate.")
+            .shown_if(move || completed.with(Option::is_some) && pinned.with(Option::is_some)),
+    )
 }
 
 fn host() -> Option<String> {

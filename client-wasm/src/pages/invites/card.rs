@@ -36,6 +36,7 @@ pub(super) fn card(store: Store, invite: LatestInvite) -> Element {
         label => format!("Invite for {label}"),
     };
     let certificate = certificate_notice(&invite, &all[0]);
+    let shown = invite.clone();
     let has_hosts = all.len() > 1;
     let group = created.group.clone();
     let room = text(move || {
@@ -63,7 +64,7 @@ pub(super) fn card(store: Store, invite: LatestInvite) -> Element {
         .optional(created.group.as_ref().map(group_notice))
         .optional(has_hosts.then(|| labelled("invite-host", WHICH_HOST, hosts)))
         .child(dynamic(move || {
-            Some(ways(all.iter().find(|it| it.host() == host.get())?, &created).view())
+            Some(ways(all.iter().find(|it| it.host() == host.get())?, &shown).view())
         }))
         .optional(certificate)
 }
@@ -100,7 +101,8 @@ pub(super) fn loopback_warning(links: &Links, created: &InviteCreated) -> Option
         .then(|| el("p#only-here.error").text(warning))
 }
 
-fn ways(links: &Links, created: &InviteCreated) -> Element {
+fn ways(links: &Links, invite: &LatestInvite) -> Element {
+    let created = &invite.created;
     let phrase = created.phrase_code.as_deref();
     let code = links.0.invite_qr_data_url.as_ref().map(|url| {
         el("div")
@@ -122,7 +124,11 @@ fn ways(links: &Links, created: &InviteCreated) -> Element {
         .child(el("b").text(links.page()));
     let full = &links.0.invite_url;
     let texts = el("div")
-        .child(copyable("invite-link", "Link", links.best()))
+        .child(copyable(
+            "invite-link",
+            "Link",
+            &invite.pinned(links.best()),
+        ))
         .optional(phrase.map(|it| copyable("invite-words", "Words to say aloud", it).child(page)))
         .optional(
             links
@@ -131,7 +137,10 @@ fn ways(links: &Links, created: &InviteCreated) -> Element {
                 .as_ref()
                 .map(|it| copyable("invite-short", "Short link to type", it)),
         )
-        .optional((links.best() != full).then(|| copyable("invite-full", "Full link", full)));
+        .optional(
+            (links.best() != full)
+                .then(|| copyable("invite-full", "Full link", &invite.pinned(full))),
+        );
     el("div")
         .optional(loopback_warning(links, created))
         .child(el("div.ways").optional(code).child(texts))

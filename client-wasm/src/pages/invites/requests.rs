@@ -1,6 +1,6 @@
 //! The requests that create invites, and that keep the one which this tab shows valid.
 
-use http_api::{InviteList, InviteRequest, InviteRow, InviteState};
+use http_api::{Connection, InviteList, InviteRequest, InviteRow, InviteState};
 use leptos::prelude::*;
 use leptos::task::spawn_local;
 use serde::Deserialize;
@@ -67,6 +67,14 @@ pub(super) async fn show(store: Store, request: InviteRequest) -> Result<(), Cal
     {
         return Ok(());
     }
+    let pinned_url = match list.self_signed {
+        true => {
+            api::get::<Connection>(&key, "api/connection")
+                .await?
+                .pinned_url
+        }
+        false => None,
+    };
     let created = api::create_invite(&key, &request).await?;
     let mut invite = LatestInvite {
         label: request.worker_label.unwrap_or_default(),
@@ -75,6 +83,7 @@ pub(super) async fn show(store: Store, request: InviteRequest) -> Result<(), Cal
         state: None,
         public_url: list.public_url.clone(),
         is_self_signed: list.self_signed,
+        pinned_url,
     };
     if let Some(reused) = row_of(&invite, &list) {
         invite.label = reused.label.clone().unwrap_or_default();
