@@ -39,6 +39,11 @@ export const put = (element, text) => {
  */
 export const counted = (number, singular) => `${number.toLocaleString('en')} ${singular}${number === 1 ? '' : 's'}`;
 
+// A dialog belongs to the view that has opened it.
+addEventListener('hashchange', () => {
+  for (const dialog of document.querySelectorAll('dialog')) dialog.close();
+});
+
 /** @type {(title: string, detail: string, command: string) => void} */
 export const showCommand = (title, detail, command) => {
   const dialog = make('dialog', { id: 'command-example', 'aria-labelledby': 'command-title', onclose: () => dialog.remove() },

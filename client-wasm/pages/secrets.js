@@ -15,6 +15,9 @@ const RULES = new Rules(patterns);
 const allowed = new Set();
 /** Parallel uploads ask one after another. */
 let lastQuestion = Promise.resolve(true);
+/** A question whose view has been left counts as declined, also if it has not been shown yet. */
+let views = 0;
+addEventListener('hashchange', () => views++);
 
 /**
  * Returns why a request's body must not be sent, if it has the API key, or a secret that the user keeps back.
@@ -24,6 +27,7 @@ let lastQuestion = Promise.resolve(true);
  */
 export const secretProblem = async (body, key, kind) => {
   const [blob, scanner, decoder] = [new Blob([body]), new Scanner(RULES, kind), new TextDecoder()];
+  const view = views;
   const subject = body instanceof File ? body.name : 'This';
   for (let start = 0; start < blob.size; start += PART_BYTES) {
     const bytes = new Uint8Array(await blob.slice(start, start + PART_BYTES + key.length).arrayBuffer());
@@ -38,7 +42,8 @@ export const secretProblem = async (body, key, kind) => {
   if (!describe()) return undefined;
   lastQuestion = lastQuestion.then(async () => {
     const detail = `${subject} contains ${describe()}. Volunteers can read all that a job sends.`;
-    if (describe() && !(await confirmed('Send what looks like a secret?', detail, 'Send it', undefined, 'Do not send'))) return false;
+    const ask = () => view === views && confirmed('Send what looks like a secret?', detail, 'Send it', undefined, 'Do not send');
+    if (describe() && !(await ask())) return false;
     for (const { value } of findings) allowed.add(value);
     return true;
   });

@@ -30,6 +30,20 @@ const TRY_VECTORS: &str = "async ({ files, rows }, key) => {
     return wrong;
 }";
 
+/// Stores a file, of which a broken request delivers other bytes. Returns whether the server has the right ones in the end.
+const STORE_WITH_BREAK: &str = "async (key) => {
+    const [file, send] = [new Blob(['a'.repeat(300000)]), fetch];
+    globalThis.fetch = async (url, init) => {
+        if (url?.endsWith?.('api/files') !== true) return send(url, init);
+        globalThis.fetch = send;
+        await send(url, { ...init, body: 'damaged' });
+        throw new TypeError('The connection has broken.');
+    };
+    const { hash } = JSON.parse(await late('storeFile', key, file, 'file', () => {}));
+    const response = await late('sendRequest', key, `api/files/${hash}`);
+    return fetch === send && (await response.text()) === (await file.text());
+}";
+
 async fn type_program(page: &Page, code: &str) -> Result<()> {
     go(page, "new").await?;
     page.wait_until("document.querySelector('.cm-content#code')")
@@ -114,9 +128,17 @@ async fn secrets_are_sent_only_on_purpose_and_names_are_checked() -> Result<()> 
         .await?;
     assert_eq!(wrong, json!([]));
 
+    let store = format!("({STORE_WITH_BREAK})({key})");
+    assert_eq!(page.evaluate(&store).await?, true);
+
     type_program(&page, "const password = 'made-up-41f07be29a6c'; return 1").await?;
     page.click("#submit").await?;
     shows(&page, "dialog", "a value for password").await?;
+    page.evaluate("location.hash = 'jobs'").await?;
+    page.wait_until("!document.querySelector('dialog')").await?;
+    go(&page, "new").await?;
+    shows(&page, "#code", "made-up").await?;
+    page.click("#submit").await?;
     page.click("dialog [value=no]").await?;
     shows(&page, "#panel-script", "so it was not sent").await?;
     let jobs = || {
