@@ -342,6 +342,14 @@ async fn downloads_count_towards_the_data_limit_in_webkit() -> Result<()> {
     cluster.close().await
 }
 
+/// Resolves once the device's cache has a file, which it stores in the background.
+const UNTIL_CACHED: &str = "(async () => {
+    const resultOf = (request) => new Promise((resolve) => (request.onsuccess = () => resolve(request.result)));
+    const database = await resultOf(indexedDB.open('file-cache'));
+    while (!(await resultOf(database.transaction('entries').objectStore('entries').count())));
+    database.close();
+})()";
+
 pub(crate) async fn download_once(cluster: Cluster) -> Result<()> {
     let tab = join(&cluster).await?;
     let api = cluster.api();
@@ -353,6 +361,7 @@ pub(crate) async fn download_once(cluster: Cluster) -> Result<()> {
     let downloads = || cluster.server.log().matches(with_body).count();
     assert_eq!(downloads(), 1);
 
+    tab.page().evaluate(UNTIL_CACHED).await?;
     tab.page().reload().await?;
     tab.wait_for_start().await?;
     tab.start().await?;
