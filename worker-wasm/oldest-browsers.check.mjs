@@ -38,7 +38,7 @@ const PYTHON_SCRIPTS = find('worker-wasm/languages/python/*.js', 'clients/python
 /** Built-ins that the scripts use only after testing for them. */
 const OPTIONAL = [
   'wakeLock', 'request', 'release', 'released', 'storage', 'estimate', 'getDirectory', 'OffscreenCanvas', 'getContext',
-  'randomUUID', 'reason', 'dispose', 'transferSize', 'decodedBodySize',
+  'randomUUID', 'reason', 'dispose',
 ];
 /** Built-ins of `sandbox/trampoline/boundary/polyfills.js`. */
 const POLYFILLED = ['at', 'findLast', 'findLastIndex', 'hasOwn', 'throwIfAborted', 'structuredClone'];
