@@ -41,9 +41,9 @@ def array_of(rng, shape, code):
     steps = [rng.choice([slice(it), slice(it), slice(None, None, 2), slice(None, None, -2)]) for it in shape]
     view = values[(*steps, ...)]
     layout = rng.random()
-    if layout < 0.65:
+    if layout < 0.6:
         return view.copy()
-    others = [view, view, view, view.copy('F'), view.view(Subclass), view.astype(view.dtype.newbyteorder())]
+    others = [*[view] * 6, view.copy('F'), view.view(Subclass), view.astype(view.dtype.newbyteorder())]
     return rng.choice([*others, np.broadcast_to(view[(slice(1),) * len(shape) + (...,)], shape)])
 
 
@@ -59,11 +59,11 @@ def operand(rng, shape, code):
 
 def random_call(rng):
     """Returns the form of a call, its function, and its arguments."""
-    shape = tuple(rng.choice(LENGTHS) for _ in range(rng.choice([1, 1, 2, 2, 3, 4])))
+    shape = tuple(rng.choice(LENGTHS) for _ in range(rng.choice([1, 1, 1, 2, 2, 3, 4])))
     if rng.random() < 0.05:
         shape = rng.choice([(0,), (3, 0), (150,), (1000,), (8192,), (8193,), (300, 3), (3, 300)])
     code = rng.choice('?lqddd')
-    form = rng.choice(['call', 'call', 'operator', 'in place', 'product', 'reduction', 'reduction'])
+    form = rng.choice(['call', 'call', 'operator', 'in place', 'power', 'product', 'reduction', 'reduction'])
     named = {}
     if form == 'product':
         rows, terms, columns = (rng.choice(LENGTHS) for _ in range(3))
@@ -76,13 +76,17 @@ def random_call(rng):
         named = rng.choice([{}] * 8 + [{'dtype': dtype}, {'dtype': dtype.type}] * 2 + OPTIONS)
     elif form == 'in place':
         function, target = rng.choice(IN_PLACE), array_of(rng, shape, code)
-        overlapping = [target, target[::-1], target[(slice(1),) * len(shape)]]
-        arguments = [target, rng.choice(overlapping) if rng.random() < 0.2 else operand(rng, shape, code)]
+        overlapping = [(target, target), (target, target[::-1]), (target[1:], target[:-1]), (target[:-1], target[1:])]
+        arguments = rng.choice(overlapping) if rng.random() < 0.3 else [target, operand(rng, shape, code)]
+    elif form == 'power':
+        # NumPy's loop has shortcuts for these exponents, which it takes or not by their stride.
+        exponent = np.full([rng.choice([1, it]) for it in shape], rng.choice([-1, 0.5, 2]))
+        function, arguments = np.power, [array_of(rng, shape, code), exponent]
     elif form == 'operator':
         function = rng.choice(OPERATORS)
         arguments = rng.sample([array_of(rng, shape, code), operand(rng, shape, code)], 2)
     else:
-        function = rng.choice([*UFUNCS, *[np.power] * 9])
+        function = rng.choice(UFUNCS)
         arguments = [operand(rng, shape, code) for _ in range(function.nin)]
     return form, function, arguments, named
 

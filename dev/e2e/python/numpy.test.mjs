@@ -22,7 +22,7 @@ async function assertSameWithoutFronts({ call }, installed = files) {
   const seeds = Number(env.PYTHON_SEEDS ?? 4000);
   const result = await call(job(program('dispatch.py'), { files: installed, args: { seeds } }));
   assert.deepEqual(result.different, [], JSON.stringify(result));
-  assert.equal(Object.keys(result.handled).length, 5);
+  assert.equal(Object.keys(result.handled).length, 6);
   for (const [form, count] of Object.entries(result.handled)) assert.ok(count > seeds / 200, `${form}: ${count}`);
 }
 
