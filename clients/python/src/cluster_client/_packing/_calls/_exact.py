@@ -27,6 +27,7 @@ from .._results._outcomes import SentCode
 from .._results._reading import ExactReader, Listener, Reporting, TentativeReader
 from .._results._unpickling import ResultIsPickle, pickles_results
 from .._results._verdict import Caller
+from . import _main_globals
 from ._batch_options import BatchOptions
 from ._lost_state import LostState
 from ._packing import ExactPacker, Packer
@@ -222,6 +223,8 @@ class ExactRequests:
             raise ResultIsPickle(request.name)
         for problem in self._unsent_settings(request.definitions):
             doubt(problem)
+        if names := self.inherited(request.definitions).other_globals:
+            doubt(_main_globals.message_of(names))
         self._warn_of_checks(request.definitions)
         prepared, reader = self._prepared(request, listener)
         return prepared, TentativeReader(reader)

@@ -21,6 +21,7 @@ from .._pickling._own_modules import certainly_imported, importable_main
 from .._pickling._program import Packed
 from .._pickling._scanner import Statement
 from .._pickling._statements import Statements, seeded_module
+from ._main_globals import assigned_since, changed_by_main_block, main_marks
 
 FORK = "fork"
 LOKY = "loky"
@@ -42,6 +43,8 @@ class Inherited(NamedTuple):
     unsent: Sequence[Statement]
     #: The values that the steps have taken from this process, by their place.
     numbers: Mapping[str, str | None]
+    #: The globals that the code reads, and that have other values in the pool's processes than here.
+    other_globals: Sequence[str] = ()
 
     def is_current(self) -> bool:
         return all(number_at(place) == number for place, number in self.numbers.items())
@@ -66,11 +69,13 @@ class Start:
         self._forks_again = forks_again
         #: The statements that have run before the fork, each with the number that it has left.
         self._forked: dict[Statement, str | None] = {}
+        self._marks: Mapping[str, object] = {}
         if method == FORK:
             self._note_fork()
 
     def _note_fork(self) -> None:
         try:
+            self._marks = main_marks()
             self._forked = {it: _number_of(it) for it in self._statements.executed()}
         except Exception:  # The pool must open all the same. Every statement is then doubted.
             self._forks_again = True
@@ -83,7 +88,15 @@ class Start:
             held, numbers = self._after_imports(executed, definitions, initializer), {}
         # Such an object arrives with the state that it has here, and not with that in a process.
         held += [_unknown(it) for it in executed if it not in held and _is_state_sent(it, definitions)]
-        return _inherited(self._seeds_among(held), held, numbers)
+        found = _inherited(self._seeds_among(held), held, numbers)
+        return found._replace(other_globals=self._other_globals(definitions, initializer))
+
+    def _other_globals(self, definitions: Packed, initializer: Packed | None) -> list[str]:
+        if self._method == LOKY:  # It sends the script's globals with each call.
+            return []
+        if self._method != FORK:
+            return changed_by_main_block(definitions, initializer)
+        return [] if self._forks_again else assigned_since(self._marks, definitions, initializer)
 
     def _after_fork(
         self, executed: Sequence[Statement], definitions: Packed, initializer: Packed | None
