@@ -100,7 +100,7 @@ pub enum JobOutcome {
     PartlyFailed,
     /// The job failed as a whole, its single run threw, or every shard, item or call failed.
     Error,
-    /// It ran to its end, but its submitter has rejected the results, because the program lacked or lost something.
+    /// The job ran to its end, but its submitter has rejected the results, because the program lacked or lost something.
     Doubted,
     /// It was cancelled.
     Cancelled,

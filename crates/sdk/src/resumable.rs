@@ -32,7 +32,7 @@ const MAX_STARTS: usize = 3;
 pub(crate) struct Body<'c> {
     pub(crate) content: &'c mut dyn Content,
     pub(crate) length: u64,
-    /// Its SHA-256 is the upload's id, so that any process can continue it.
+    /// The body's SHA-256 is the upload's id, so that any process can continue it.
     pub(crate) hash: Digest32,
 }
 

@@ -53,7 +53,7 @@ class Generators:
         self._function: Callable[..., Any] | None = None
         #: The generators that may be the same on other executors, by their `id`.
         self._repeating: dict[int, _Generator] = {}
-        #: Those of them that a second run has shown to repeat.
+        #: The keys of the generators that a second run has shown to repeat.
         self._convicted: set[int] = set()
         #: The seeds that the system's entropy has supplied, and the instances of `random.Random` that have one.
         self._entropy: set[int | bytes] = set()

@@ -37,7 +37,7 @@ pub(crate) struct Origin {
     sent: BTreeSet<PathBuf>,
     /// The names of the environment variables that are set, and not passed on.
     variables: BTreeSet<String>,
-    /// Those of them that the program names.
+    /// The members of `variables` that the program names.
     named: BTreeSet<String>,
     /// Whether the program takes `--env`.
     pub(crate) takes_env: bool,
