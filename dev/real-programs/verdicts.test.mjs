@@ -110,6 +110,18 @@ after(async () => {
   await harness.close();
 });
 
+test('a JavaScript program that looks for a name among its `files` lacks that file', async () => {
+  harness.write('project/work/fallback.js', `export default (_, job) =>
+  [files['a.json']?.json() ?? 1, 'b.json' in job.files, Object.hasOwn(files, 'c.json')];`);
+  const job = (await cluster(['run', '--detach', 'fallback.js'])).stdout.trim();
+  assert.deepEqual(await client.job(job).result(), [1, false, false]);
+  for (const name of ['a.json', 'b.json', 'c.json']) {
+    const remove = provide(`project/work/${name}`);
+    assert.match(await READERS.javascript(job), new RegExp(name));
+    remove();
+  }
+});
+
 for (const [runtime, program] of Object.entries(FUNCTIONS)) {
   test(`each reader notices each miss of a ${runtime} program`, async () => {
     // Only the submitter knows the names in a WASI module, and the files that it has sent.

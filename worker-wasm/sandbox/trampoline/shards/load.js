@@ -5,7 +5,7 @@ import { awaitable, define, defineProperty, G, indexOf, postReport, sliceText } 
 import { job, setJob } from '../values/job.js';
 import { reportProgress } from '../values/live.js';
 import { beginLoadingLog } from '../values/log.js';
-import { beginMisses } from '../values/misses.js';
+import { beginMisses, watchedFiles } from '../values/misses.js';
 import { fileOf, filesOf } from '../values/values.js';
 import { checkpointValue, withRestored } from '../environment/checkpoints.js';
 import { hideTime } from '../environment/clock.js';
@@ -43,7 +43,9 @@ function completeJob(message, previous) {
   const { code, files, hashes } = message;
   const isForeign = files[0] === RUNTIME;
   define(message, 'isForeign', isForeign, true);
-  define(message, 'filesByName', filesOf(files, hashes, isForeign ? storedFileOf : fileOf), true);
+  const byName = filesOf(files, hashes, isForeign ? storedFileOf : fileOf);
+  // Runtimes and scripts have a file system, which keeps the record for them.
+  define(message, 'filesByName', isForeign || COMMAND_FILE in byName ? byName : watchedFiles(byName), true);
   define(message, 'region', previous === null ? regionOf(message.fileList ?? '') : previous.region, true);
   const hasPromises = indexOf(code, 'async') >= 0 || indexOf(code, 'Promise') >= 0;
   define(message, 'mayStray', !isForeign && message.parentJobId === null && hasPromises, true);

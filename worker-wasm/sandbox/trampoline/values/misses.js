@@ -1,7 +1,7 @@
 // @ts-check
 // The record of what the running shard has lacked (`shared/src/wire/misses.rs`). Every runtime fills it through `lack`.
 
-import { keys, stringify } from '../boundary/api.js';
+import { getOwnPropertyDescriptor, indexOf, keys, stringify } from '../boundary/api.js';
 import { excerpt, MAX_TEXT } from './text.js';
 
 /** @typedef {'paths' | 'directories' | 'lost' | 'variables' | 'failedCommands'} MissKind */
@@ -52,6 +52,24 @@ export function lack(kind, name = '') {
   if (addMiss((shardMisses ??= noNames()), kind, json)) missChars += json.length;
   if (hasState && isList && lastingCount < MAX_LASTING && addMiss((lastingMisses ??= noNames()), kind, json)) lastingCount += 1;
 }
+
+const NativeProxy = Proxy;
+
+/** @type {(read: (files: any, name: string | symbol) => any) => (files: object, name: string | symbol) => any} */
+const notingFile = (read) => (files, name) => {
+  if (typeof name === 'string' && !(name in files) && indexOf(name, '.cluster/') !== 0) lack('paths', name);
+  return read(files, name);
+};
+
+const FILE_TRAPS = {
+  __proto__: null,
+  get: notingFile((files, name) => files[name]),
+  has: notingFile((files, name) => name in files),
+  getOwnPropertyDescriptor: notingFile(getOwnPropertyDescriptor),
+};
+
+/** Returns the `files` of a JavaScript program, which records the names that it lacks. @param {object} files */
+export const watchedFiles = (files) => new NativeProxy(files, FILE_TRAPS);
 
 /** Returns the shard's record as a field of its reply, and begins the next one. */
 export function takeMisses() {
