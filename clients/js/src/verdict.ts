@@ -23,7 +23,7 @@ const MAX_ENTRIES = 5_000_000;
 /** A shorter name occurs in any compiled program by chance, so it counts only in quotes. */
 const MIN_BARE_NAME = 4;
 const STARTS: Record<string, string> = { home: '~/', root: '/', above: '.../' };
-const CAUTION = 'a device reported this name, so only if the program needs it and volunteers may read it, use the option';
+const CAUTION = 'a device has reported this name. If the program needs it and volunteers may read it, use the option';
 
 /** All from the first `*` to the last stands for any text, except for a leading dot. */
 function isMatch(pattern: string, name: string): boolean {

@@ -210,7 +210,7 @@ fn refuse<'f>(
     let names = names.join(",");
     Err(Failure::usage(output::one_line(&format!(
         "{subject} contains {description}, which looks like a secret. Volunteers could read it, so no job was \
-         submitted. Leave it out, or send it on purpose with --allow-secret {names} or {ALLOW}={names}"
+         submitted. Move it to a file that the job does not use, or send it on purpose with --allow-secret {names} or {ALLOW}={names}"
     ))))
 }
 

@@ -23,7 +23,7 @@ const MIN_BARE_NAME_BYTES: usize = 4;
 const TOO_MANY: &str =
     "looked for more missing files than can be checked; let it look for fewer, or split the job";
 const CAUTION: &str =
-    "a device reported this name, so only if the program needs it and volunteers may read it, use";
+    "a device has reported this name. If the program needs it and volunteers may read it, use";
 
 /// Tells whether a local path is no news to the program. The flag is set if a pattern has found it.
 pub(crate) type IsKnown<'k> = &'k dyn Fn(&Path, bool) -> bool;

@@ -21,7 +21,7 @@ _MAX_ENTRIES = 5_000_000
 #: A shorter name occurs in any compiled program by chance, so it counts only in quotes.
 _MIN_BARE_NAME = 4
 _STARTS = {"home": "~/", "root": "/", "above": ".../"}
-_CAUTION = "a device reported this name, so only if the program needs it and volunteers may read it, use"
+_CAUTION = "a device has reported this name. If the program needs it and volunteers may read it, use"
 UNJUDGED = (
     "The program looked for files or variables that devices lack, and its submitter has not judged that yet. "
     "None of them is here"
