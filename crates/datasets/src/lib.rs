@@ -29,7 +29,7 @@ use http_api::{DataFormat, DatasetSummary};
 pub use error::DatasetError;
 pub use items::Sink;
 pub use options::{CellType, Header, MergedCells, Options, Quoting, Totals};
-pub use table::{UnclearValue, text_note, typed_values};
+pub use table::{UNLABELLED_TOTALS, UnclearValue, VALUES_IN_HEADER, text_note, typed_values};
 
 use content::Content;
 use items::Items;

@@ -32,7 +32,9 @@ use http_api::{Column as ColumnView, DataFormat, DatasetSummary, Doubt};
 
 pub(crate) use classify::{infinity, is_clearly_missing, is_code};
 pub(crate) use dialect::Dialect;
+pub use doubts::UNLABELLED_TOTALS;
 pub(crate) use doubts::limit as limit_doubts;
+pub use header::VALUES_IN_HEADER;
 pub(crate) use typed::typed_number;
 pub use typed::{UnclearValue, text_note, typed_values};
 
@@ -185,6 +187,7 @@ fn read_rows(
         let lines = totals::listed(&skipped);
         notes.push(format!("The totals in {lines} were left out"));
     }
+    let unlabelled = totals::named_in_vain(table, layout.last_line, &options.totals, &skipped)?;
     let in_header = merged.partition_point(|it| u64::from(it.start.0) < layout.last_line);
     let table = &mut Merged {
         table: &mut totals::Without {
@@ -198,6 +201,9 @@ fn read_rows(
         covered: BTreeMap::new(),
     };
     let (columns, mut doubts) = infer(table, &layout, hidden, options, &mut notes)?;
+    if !unlabelled.is_empty() {
+        doubts.push(doubts::about_unlabelled(&totals::listed(&unlabelled)));
+    }
     if options.merged.is_none() {
         doubts.extend(table.covered.iter().filter_map(|(at, line)| {
             Some(doubts::about_merged(&columns[*at].as_ref()?.name, *line))
@@ -224,7 +230,13 @@ fn read_rows(
         name: column.name,
     };
     summary.columns = columns.into_iter().flatten().map(view).collect();
-    notes.splice(0..0, doubts.iter().map(|it| it.message.clone()));
+    // The header's notes stay ahead of any number of doubts, because a reader of several files compares them.
+    let at = usize::from(
+        notes
+            .first()
+            .is_some_and(|it| it.starts_with(VALUES_IN_HEADER)),
+    );
+    notes.splice(at..at, doubts.iter().map(|it| it.message.clone()));
     summary.doubts = doubts;
     if notes.len() > MAX_NOTES {
         let more = notes.len() - MAX_NOTES;

@@ -2,7 +2,7 @@
 
 use http_api::{ColumnType, Doubt};
 
-use super::classify::classify;
+use super::classify::{classify, is_mark_word, may_be_missing};
 use super::row::Row;
 use crate::error::excerpt;
 
@@ -87,8 +87,10 @@ pub(super) fn of_columns<'c>(
         });
         odd.count() >= row.filled.min(2)
     });
-    let word = |(name, cell, cause, header): (&String, _, _, _)| match header {
-        Some(header) if has_units => about_units(name, cell, header),
+    let word = |(name, cell, cause, header): (&String, &Example, _, _)| match header {
+        Some(header) if has_units && !is_mark_word(cell.text.as_bytes()) => {
+            about_units(name, cell, header)
+        }
         _ => about(name, cell, cause, header),
     };
     let mut doubts = Vec::from_iter(doubtful.into_iter().map(word));
@@ -108,6 +110,9 @@ fn about(column: &str, cell: &Example, cause: Cause, header: Option<u64>) -> Dou
             // A cell such as `(3.5)` or `<1` has a value, unlike `#DIV/0!`.
             let has_value = text.contains(|it: char| it.is_numeric()) && !text.starts_with('#');
             let mut advice = match fits {
+                true if may_be_missing(text.as_bytes()) => {
+                    format!("set {} to read such cells as null", set(&kind.to_string()))
+                }
                 true => format!("set {} to read such cells too", set(&kind.to_string())),
                 false if has_value => "correct it".into(),
                 false => format!("correct it, set missing={text} if that marks a missing value"),
@@ -180,6 +185,18 @@ fn about_units(column: &str, cell: &Example, header: u64) -> Doubt {
         message: format!(
             "Line {line} seems to be a row of units, such as '{text}' in column '{column}'; set header={header}-{line} \
              to leave it out, missing={text} if that marks a missing value, or types={column}:text if the column is text"
+        ),
+    }
+}
+
+/// The start of the doubt about lines that `totals` names in vain. Among several files, they may be meant for another.
+pub const UNLABELLED_TOTALS: &str = "The list of totals names what has no label of totals";
+
+pub(super) fn about_unlabelled(lines: &str) -> Doubt {
+    Doubt {
+        column: None,
+        message: format!(
+            "{UNLABELLED_TOTALS}, and would stay an item: {lines}; correct the list, or delete such rows from the file"
         ),
     }
 }

@@ -14,6 +14,9 @@ use crate::options::Header;
 pub(super) const HEAD_ROWS: usize = 200;
 pub(super) const HEAD_BYTES: usize = 4 * 1024 * 1024;
 
+/// The start of the note about a line that `header` skips although it could be an item.
+pub const VALUES_IN_HEADER: &str = "The header includes a line with values";
+
 /// A copy of a row that outlives the read buffer.
 #[derive(Debug)]
 pub(super) struct OwnedRow {
@@ -52,6 +55,10 @@ impl OwnedRow {
     fn readings(&self, column: usize) -> u8 {
         let cell = self.cells.get(column).filter(|cell| cell.from < cell.to);
         cell.map_or(0, |cell| classify(self.text(column), cell.kind).readings)
+    }
+
+    fn has_value(&self) -> bool {
+        (0..self.cells.len()).any(|it| self.readings(it) != 0 || is_placeholder(self.text(it)))
     }
 
     fn unclear(&self) -> DatasetError {
@@ -109,6 +116,10 @@ pub(super) fn find(
                 line: first,
                 searched: HEAD_ROWS,
             })?;
+            let mut skipped = head.iter().filter(|it| first < it.line && it.line <= last);
+            if let Some(OwnedRow { line, .. }) = skipped.find(|it| it.has_value()) {
+                notes.push(format!("{VALUES_IN_HEADER}, so line {line} is not an item"));
+            }
             return Ok(Layout {
                 last_line: last,
                 ..named(row, width.max(row.cells.len()), notes)

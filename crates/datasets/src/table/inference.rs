@@ -6,7 +6,9 @@ use super::candidates::{
     AMBIGUOUS_COMMA, AMBIGUOUS_DATE, AMBIGUOUS_POINT, BOOLEAN, COMMA, Candidates, DAY_FIRST,
     LIKE_AMOUNT, LIKE_CODE, MONTH_FIRST, NOT_JSON, POINT, ROUNDED, SHEET_TIME,
 };
-use super::classify::{classify, infinity, is_clearly_missing, is_code, is_one_of, may_be_missing};
+use super::classify::{
+    classify, infinity, is_clearly_missing, is_code, is_mark, is_one_of, may_be_missing,
+};
 use super::column::{Column, FALSE_WORDS, Form, TRUE_WORDS};
 use super::doubts::{Cause, Example};
 use super::number;
@@ -55,6 +57,8 @@ pub(super) struct Inference {
     missing: u64,
     /// Number of cells that lose their meaning if the column is text.
     typed: u64,
+    /// Number of cells such as `ND` or `<0.5`, which are no evidence of text.
+    marks: u64,
     /// Whether a cell such as `01234` shows that the numbers are codes.
     has_code: bool,
     odd: Option<Odd>,
@@ -65,6 +69,7 @@ pub(super) struct Inference {
     rounded: Option<Example>,
     stored_as_text: Option<Example>,
     formula: Option<Example>,
+    first_missing: Option<Example>,
     /// The unit or currency of the first cell, and the number of cells that have it.
     unit: Option<String>,
     with_unit: u64,
@@ -94,6 +99,7 @@ impl Inference {
             seen: 0,
             missing: 0,
             typed: 0,
+            marks: 0,
             has_code: false,
             odd: None,
             first: None,
@@ -102,6 +108,7 @@ impl Inference {
             rounded: None,
             stored_as_text: None,
             formula: None,
+            first_missing: None,
             unit: None,
             with_unit: 0,
         }
@@ -122,7 +129,7 @@ impl Inference {
         keep(&mut self.formula, kind == Kind::Formula);
         let is_various = self.odd.as_ref().is_some_and(|odd| odd.has_others);
         if kind == Kind::Formula
-            || is_various && self.seen >= TEXT_SAMPLE_CELLS
+            || is_various && self.seen - self.marks >= TEXT_SAMPLE_CELLS
             || matches!(self.requested, Some(CellType::Text | CellType::Skip))
         {
             return Ok(());
@@ -154,6 +161,7 @@ impl Inference {
             }
             None | Some(_) => {
                 self.missing += 1;
+                keep(&mut self.first_missing, true);
                 return Ok(());
             }
         };
@@ -189,6 +197,7 @@ impl Inference {
             return;
         }
         self.has_code |= is_code(text);
+        self.marks += u64::from(is_mark(text));
         let odd = self.odd.get_or_insert_with(|| Odd {
             line,
             text: text.to_vec(),
@@ -217,14 +226,14 @@ impl Inference {
         let name = &self.name;
         let has_missing =
             self.missing > 0 && (self.requested.is_some() || !matches!(form, Form::Text));
-        if has_missing {
+        if has_missing && let Some(Example { text, .. }) = &self.first_missing {
             let advice = self
                 .requested
                 .map_or(format!("; types={name}:text keeps the text"), |_| {
                     String::new()
                 });
             notes.push(format!(
-                "Column '{name}' has {} without a value, such as 'NA' or 'NaN', which became null{advice}",
+                "Column '{name}' has {} without a value, such as '{text}', which became null{advice}",
                 counted(self.missing, "cell")
             ));
         }
@@ -281,8 +290,8 @@ impl Inference {
         }
     }
 
-    /// Text is in doubt if most of its cells have another type. If all others are one text, half are enough, and if that
-    /// is a mark such as a dash, one is.
+    /// Text is in doubt if most of its cells, apart from marks, have another type. If all others are one text, half are
+    /// enough, and if that is no word, one is.
     ///
     /// With `has_two_sizes`, the type `number` would also choose a decimal mark unasked, so it is not advised.
     fn doubt_about_text(&self, has_two_sizes: bool) -> Option<(Example, Cause)> {
@@ -305,7 +314,7 @@ impl Inference {
         let fits = fits && !has_two_sizes;
         let is_word = String::from_utf8_lossy(&odd.text).starts_with(char::is_alphabetic);
         let is_one_mark = !odd.has_others && (2 * self.typed == self.seen || !is_word);
-        (2 * self.typed > self.seen || is_one_mark).then(|| {
+        (2 * self.typed > self.seen - self.marks || is_one_mark).then(|| {
             (
                 Example::new(odd.line, &odd.text),
                 Cause::OddCell { kind, fits },

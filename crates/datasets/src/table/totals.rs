@@ -41,6 +41,26 @@ const MEANS: [&str; 6] = [
 ];
 /// Labels that count only directly below another labelled row. Elsewhere, Max is a name.
 const STATISTICS: [&str; 6] = ["min", "max", "minimum", "maximum", "median", "count"];
+/// The words of labels that count only directly below an average or another statistic. Elsewhere, N is a region.
+const SPREADS: [&str; 15] = [
+    "n",
+    "sd",
+    "se",
+    "sem",
+    "cv",
+    "std",
+    "stdev",
+    "stddev",
+    "standard",
+    "dev",
+    "deviation",
+    "error",
+    "var",
+    "variance",
+    "range",
+];
+/// The most rows without a known label that may be further statistics at the end of a table.
+const MAX_CLOSING_ROWS: usize = 12;
 
 /// A label is short, and in one of a row's first cells.
 const MAX_LABEL_BYTES: usize = 48;
@@ -101,6 +121,18 @@ fn label_in(row: &Row<'_>) -> Option<(Label, usize)> {
     (row.cells[at + 1..].iter())
         .any(|cell| cell.kind == Kind::Formula || row.text_of(cell).iter().any(u8::is_ascii_digit))
         .then_some((label, at))
+}
+
+fn first_filled(row: &Row<'_>) -> Option<usize> {
+    row.cells.iter().position(|cell| cell.from < cell.to)
+}
+
+/// The same as [`label_in`], for a label that consists of [`SPREADS`].
+fn spread_in(row: &Row<'_>) -> Option<(Label, usize)> {
+    let at = first_filled(row)?;
+    let mut words = words(row.text_of(&row.cells[at])).peekable();
+    (words.peek().is_some() && words.all(|word| is_among(word, &SPREADS)))
+        .then_some((Label::Statistic, at))
 }
 
 /// Whether [`lines_to_skip`] has to examine a table with this row.
@@ -173,6 +205,23 @@ struct Labelled {
     is_sure: bool,
 }
 
+impl Labelled {
+    fn is_statistic(&self) -> bool {
+        matches!(self.label, Label::Mean | Label::Statistic)
+    }
+}
+
+/// Several statistics directly below a row that adds up belong to it. A single one may be the next group's first item.
+fn confirm_statistics(found: &mut [Labelled]) {
+    for block in found.chunk_by_mut(|_, next| next.label == Label::Statistic) {
+        if block[0].is_sure && block.len() > 2 {
+            for row in block {
+                row.is_sure = true;
+            }
+        }
+    }
+}
+
 /// Returns the labelled rows after the line `header`; none if they all seem to be items.
 fn find(table: &mut dyn Source, header: u64) -> Result<Vec<Labelled>, DatasetError> {
     let mut found: Vec<Labelled> = Vec::new();
@@ -185,17 +234,25 @@ fn find(table: &mut dyn Source, header: u64) -> Result<Vec<Labelled>, DatasetErr
         }
     };
     let mut follows_label = false;
+    // The first lines below the last labelled row.
+    let mut closing = Vec::new();
     table.each(&mut |row| {
         if row.line <= header {
             return Ok(true);
         }
         let mut own = figures(row);
         let label = label_in(row).filter(|(label, _)| *label != Label::Statistic || follows_label);
+        let follows_statistic = follows_label && found.last().is_some_and(Labelled::is_statistic);
+        let label = label.or_else(|| spread_in(row).filter(|_| follows_statistic));
         follows_label = label.is_some();
         let Some((label, column)) = label else {
             sums.add(&own);
+            if closing.len() <= MAX_CLOSING_ROWS && !row.is_empty() {
+                closing.push(row.line);
+            }
             return Ok(true);
         };
+        closing.clear();
         look_below(&mut found, &sums, starts.back(), &last_figures);
         // A row's number before the label may be the sum of earlier ones by chance.
         own[..2 * (column + 1)].fill(None);
@@ -217,7 +274,20 @@ fn find(table: &mut dyn Source, header: u64) -> Result<Vec<Labelled>, DatasetErr
         });
         Ok(true)
     })?;
+    confirm_statistics(&mut found);
+    // No list has the names of all statistics, so a few rows after a summary of the rows above are unclear.
+    let summary = found.iter().rfind(|it| it.label != Label::Statistic);
+    let may_continue = summary.is_some_and(|it| it.is_sure)
+        && found.last().is_some_and(Labelled::is_statistic)
+        && closing.len() <= MAX_CLOSING_ROWS;
     look_below(&mut found, &sums, starts.back(), &last_figures);
+    if may_continue {
+        found.extend(closing.into_iter().map(|line| Labelled {
+            line,
+            label: Label::Statistic,
+            is_sure: false,
+        }));
+    }
     if let Some(last) = found.last_mut() {
         last.is_sure |= follows_label && matches!(last.label, Label::Plain | Label::Name);
     }
@@ -265,10 +335,33 @@ pub(super) fn lines_to_skip(
     }
 }
 
+/// Returns the lines of the items that `option` names, but that are not among the `skipped` ones.
+pub(super) fn named_in_vain(
+    table: &mut dyn Source,
+    header: u64,
+    option: &Totals,
+    skipped: &[u64],
+) -> Result<Vec<u64>, DatasetError> {
+    let mut kept = Vec::new();
+    if let Totals::Lines(lines) = option {
+        table.each(&mut |row| {
+            if row.line > header && lines.contains(&row.line) && !skipped.contains(&row.line) {
+                kept.push(row.line);
+            }
+            Ok(true)
+        })?;
+    }
+    Ok(kept)
+}
+
 fn label_at(table: &mut dyn Source, line: u64) -> Result<String, DatasetError> {
     let mut label = String::new();
     table.each(&mut |row| {
-        if let Some((_, at)) = label_in(row).filter(|_| row.line == line) {
+        if row.line == line
+            && let Some(at) = label_in(row)
+                .map(|(_, at)| at)
+                .or_else(|| first_filled(row))
+        {
             label = excerpt(row.text_of(&row.cells[at]));
         }
         Ok(row.line < line)

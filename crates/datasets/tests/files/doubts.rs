@@ -34,6 +34,7 @@ fn doubtful_column_is_settled_by_the_advised_option() {
     for (cells, line, option, expected) in [
         ("10|-|20", 3, "types=width:number", "10 null 20"),
         ("-|-|-|20", 2, "types=width:number", "null null null 20"),
+        ("ND|ND|ND|4|5", 2, "missing=ND", "null null null 4 5"),
         ("10|#DIV/0!|20", 3, "missing=#DIV/0!", "10 null 20"),
         ("12|14|12a", 4, "types=width:text", r#""12" "14" "12a""#),
         ("20|1,234", 3, "types=width:number", "20 1234"),
@@ -76,6 +77,28 @@ fn doubtful_column_is_settled_by_the_advised_option() {
 }
 
 #[test]
+fn marks_do_not_make_a_column_text_however_many_they_are() {
+    let late = format!("1|{}2", "ND|<0.5|".repeat(1000));
+    for cells in ["10|n.a.|30|missing|?|5", "3|<0.5|<0.5|4|ND|2.5", &late] {
+        let column = doubted(table(cells), &["Line 3 ", "types=width:text"]);
+        assert_eq!(column.as_deref(), Some("width"));
+    }
+    let doubts = read("lead,zinc\nND,ND\nND,ND\n1,2\n", &[])
+        .unwrap()
+        .1
+        .doubts;
+    assert!(doubts.len() == 2 && doubts.iter().all(|it| it.column.is_some()));
+}
+
+#[test]
+fn advice_and_note_on_a_dash_say_that_it_becomes_null() {
+    let file = table("10|-|n/a|20");
+    assert!(doubted(&file, &["types=width:number to read such cells as null"]).is_some());
+    let notes = read(&file, &[("types", "width:number")]).unwrap().1.notes;
+    assert!(notes[0].contains("such as '-', which"), "{notes:?}");
+}
+
+#[test]
 fn advice_on_a_dash_does_not_choose_the_decimal_mark() {
     let file = table("1.200|-|2.500");
     assert!(doubted(&file, &["Line 3 ", "missing=-"]).is_some());
@@ -92,6 +115,8 @@ fn ordinary_text_is_in_no_doubt() {
         "Emma|1984|Ulysses|2666",
         "2026-01-31|open|2026-02-01",
         "1.png|2.png",
+        "A1|100|B2|ND|200|C3",
+        "ND|SD|NE|?",
         "5 kg|12 g|3 t",
         "+49 151 123|+1 555 0100",
     ] {
@@ -144,6 +169,15 @@ fn totals_are_found_wherever_they_stand() {
             "Mill,,10|Quay,,20|Hill,,5|Total,,35|Average,,11.7",
             "lines 5, 6,",
         ),
+        (
+            "Mill,,10|Quay,,20|Hill,,5|Average,,11.7|Std Dev,,7.6|Min,,5|Max,,20|N,,3",
+            "lines 5, 6, 7, 8, 9,",
+        ),
+        (
+            "S,Mill,10|S,Quay,20|S,Total,30|N,Hill,5|N,Total,5",
+            "lines 4, 6,",
+        ),
+        ("Average,,11.7|Mill,,10|Quay,,20|Hill,,5", "line 2,"),
         ("Total,,35|Mill,,10|Quay,,20|Hill,,5", "line 2,"),
         (
             "Total North,,30|Mill,,10|Quay,,20|Total South,,5|Hill,,5",
@@ -181,11 +215,24 @@ fn label_that_does_not_add_up_is_never_skipped_unasked() {
         );
     }
     assert_eq!(values(&file, &["totals=5"]), "10 20 5");
-    assert_eq!(
-        values(&file, &["totals=2,3,5"]),
-        "10 5",
-        "line 2 has no label"
+    let (items, summary) = read(&file, &[("totals", "2,3,5")]).unwrap();
+    assert_eq!((items.len(), &summary.doubts[0].column), (2, &None));
+    assert!(
+        summary.doubts[0]
+            .message
+            .ends_with("line 2; correct the list, or delete such rows from the file")
     );
+}
+
+#[test]
+fn last_rows_below_an_average_may_be_further_statistics() {
+    for (rows, lines) in [("SD,,7.6", "5,6"), ("Spread,,15|Max,,20", "5,6,7")] {
+        let file = sales(&format!("Mill,,10|Quay,,20|Hill,,5|Mean,,11.7|{rows}"));
+        let error = read(&file, &[("totals", "skip")]).unwrap_err().to_string();
+        let option = format!("totals={lines}");
+        assert!(error.contains(&format!("{option} if it has")), "{error}");
+        assert_eq!(values(&file, &[&option]), "10 20 5");
+    }
 }
 
 #[test]

@@ -3,7 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
+use datasets::{UNLABELLED_TOTALS, VALUES_IN_HEADER};
 use http_api::{Column, ColumnType, DataFormat, Doubt};
+
+use crate::terminal::output;
 
 #[derive(Debug, Default)]
 pub(super) struct JoinedTables {
@@ -16,6 +19,19 @@ pub(super) struct JoinedTables {
     types: BTreeMap<String, (ColumnType, PathBuf)>,
     /// The first doubt about each column.
     doubts: BTreeMap<Option<String>, String>,
+    /// For each file, the lines that its doubts advise as the header, such as `1-2`.
+    advised_headers: Vec<Option<String>>,
+    /// The first file in which `--header` skips a line with values, and the first in which it does not.
+    with_skipped_values: Option<PathBuf>,
+    without_skipped_values: Option<PathBuf>,
+    /// The doubts about lines that `--totals` names, and that are items in their file.
+    unlabelled: Vec<String>,
+}
+
+/// Returns the value of the `header` option in the advice of a doubt.
+fn advised_header(message: &str) -> Option<&str> {
+    let (_, advice) = message.rsplit_once("; ")?;
+    advice.split_once(" header=")?.1.split(' ').next()
 }
 
 impl JoinedTables {
@@ -32,11 +48,23 @@ impl JoinedTables {
         format: DataFormat,
         columns: &[Column],
         doubts: &[Doubt],
+        notes: &[String],
     ) {
         for Doubt { column, message } in doubts {
-            let message = || format!("{}: {message}", path.display());
-            self.doubts.entry(column.clone()).or_insert_with(message);
+            let located = format!("{}: {message}", path.display());
+            if message.starts_with(UNLABELLED_TOTALS) {
+                self.unlabelled.push(located);
+            } else {
+                self.doubts.entry(column.clone()).or_insert(located);
+            }
         }
+        let header = doubts.iter().find_map(|it| advised_header(&it.message));
+        self.advised_headers.push(header.map(str::to_owned));
+        let first = match notes.iter().any(|it| it.starts_with(VALUES_IN_HEADER)) {
+            true => &mut self.with_skipped_values,
+            false => &mut self.without_skipped_values,
+        };
+        first.get_or_insert_with(|| path.to_owned());
         // Items such as those of JSON need not have the same fields.
         if !self.allows_mixed && !columns.is_empty() {
             self.compare_names(path, columns);
@@ -102,7 +130,47 @@ impl JoinedTables {
         }
     }
 
-    pub(super) fn into_doubts(self) -> Vec<Doubt> {
+    /// `--header` applies to all files, so it is neither advised nor accepted if it suits only some.
+    fn compare_headers(&mut self) {
+        if self
+            .advised_headers
+            .array_windows()
+            .any(|[one, next]| one != next)
+        {
+            for message in self.doubts.values_mut() {
+                if let Some(lines) = advised_header(message) {
+                    let option = format!("header={lines}");
+                    *message = message
+                        .replace(
+                            &format!("set {option} to leave it out, "),
+                            "delete that line, set ",
+                        )
+                        .replace(&format!("{option} if the row"), "delete the row if it");
+                }
+            }
+        }
+        if let (Some(with), Some(without)) =
+            (&self.with_skipped_values, &self.without_skipped_values)
+        {
+            let message = format!(
+                "The header's lines include a row of values in {}, but not in {}, so an item would be lost; give all \
+                 files the same lines above their items, or run them separately",
+                with.display(),
+                without.display()
+            );
+            self.doubts.insert(None, message);
+        }
+    }
+
+    pub(super) fn into_doubts(mut self) -> Vec<Doubt> {
+        self.compare_headers();
+        for message in self.unlabelled {
+            if self.advised_headers.len() == 1 {
+                self.doubts.entry(None).or_insert(message);
+            } else {
+                output::err(&output::one_line(&format!("Note: {message}")));
+            }
+        }
         let doubts = self.doubts.into_iter();
         Vec::from_iter(doubts.map(|(column, message)| Doubt { column, message }))
     }
@@ -127,7 +195,13 @@ mod tests {
             std::fs::write(&path, content).unwrap();
             let file = std::fs::File::open(path).unwrap();
             let read = local_table::read(&file, &datasets::Options::default(), |_| Ok(())).unwrap();
-            tables.add(Path::new(name), read.format, &read.columns, &read.doubts);
+            tables.add(
+                Path::new(name),
+                read.format,
+                &read.columns,
+                &read.doubts,
+                &read.notes,
+            );
         }
         Vec::from_iter(tables.into_doubts().into_iter().map(|it| it.message))
     }

@@ -68,7 +68,13 @@ pub(super) fn read(
         };
         push_all(&mut rows, pieces)?;
         table.rows += read.items;
-        joined.add(&part.path, read.format, &read.columns, &read.doubts);
+        joined.add(
+            &part.path,
+            read.format,
+            &read.columns,
+            &read.doubts,
+            &read.notes,
+        );
         first.get_or_insert(read.columns);
         let path = part.path.display();
         for note in without_doubts(&read.notes, &read.doubts) {

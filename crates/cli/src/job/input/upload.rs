@@ -192,7 +192,7 @@ impl Input {
             match sheets.add(path, path == STDIN, &options, columns) {
                 Ok(mut read) => {
                     placeholders::check_hidden(&self.templates, &read.columns)?;
-                    joined.add(path, read.format, &read.columns, &read.doubts);
+                    joined.add(path, read.format, &read.columns, &read.doubts, &read.notes);
                     read.notes.extend(self.placeholder_notes(
                         (path, &options),
                         read.format,
@@ -294,7 +294,13 @@ impl Input {
             if !std::mem::replace(&mut has_read, true) {
                 note_partition(path, &dataset);
             }
-            joined.add(path, dataset.format, &dataset.columns, &dataset.doubts);
+            joined.add(
+                path,
+                dataset.format,
+                &dataset.columns,
+                &dataset.doubts,
+                &dataset.notes,
+            );
             let (id, mut next) = (dataset.dataset.to_string(), Some(0));
             while let Some(from) = next {
                 let page: DatasetItems =
