@@ -429,6 +429,15 @@ fn follow_into(
 /// stay in the `.part` file, so that they are not mistaken for complete results and do not overwrite any.
 fn conclude(mut part: PartialFile, path: &Path, end: &ResultsEnd) -> io::Result<()> {
     if end.status == "done" {
+        let has_content = path.metadata().is_ok_and(|it| it.is_file() && it.len() > 0);
+        if has_content && end.failed > 0 && end.failed >= end.items {
+            let old = replace::copy_aside(path)?;
+            let note = format!(
+                "Note: every item failed, so the earlier output is kept as {}",
+                old.display()
+            );
+            output::err(&output::one_line(&note));
+        }
         part.finish()?;
         output::err(&format!("Wrote {}", path.display()));
     } else {

@@ -86,13 +86,24 @@ pub(super) fn set_aside(path: &Path) -> io::Result<PathBuf> {
     rename_to_free(path, "old")
 }
 
+/// The same with a copy, for an output that is about to be replaced, and so has to keep its links.
+pub(super) fn copy_aside(path: &Path) -> io::Result<PathBuf> {
+    let free = free_name(path, "old");
+    fs::copy(path, &free).map(|_| free)
+}
+
 fn rename_to_free(path: &Path, extension: &str) -> io::Result<PathBuf> {
+    let free = free_name(path, extension);
+    fs::rename(path, &free).map(|()| free)
+}
+
+fn free_name(path: &Path, extension: &str) -> PathBuf {
     let (mut free, mut number) = (path.with_added_extension(extension), 1);
     while fs::symlink_metadata(&free).is_ok() {
         number += 1;
         free = path.with_added_extension(format!("{number}.{extension}"));
     }
-    fs::rename(path, &free).map(|()| free)
+    free
 }
 
 /// The identity of a file, which its links share. Replacing one of them changes all.
