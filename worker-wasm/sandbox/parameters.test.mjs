@@ -16,18 +16,41 @@ const API = {
 
 function check(code, item, args, isProgram = true) {
   const checkParameters = vm.runInNewContext(`${sourceOf('shards/parameters')};checkParameters`, { ...API, job: { code, isProgram } });
-  checkParameters(vm.runInNewContext(`(${code})`), isProgram ? item : args, isProgram ? { args, index: 0 } : console, args);
+  checkParameters(vm.runInNewContext(`(${code})`), isProgram ? item : args, isProgram ? { args, index: 0, offset: 0, seed: 7, restored: undefined } : console, args);
 }
 
 test('a parameter that is named after a value which it would not get is refused', () => {
-  assert.throws(() => check('function add(a, b) { return a + b }', undefined, { a: 2, b: 40 }), /write \(item, \{ args: \{ a \} \}\)$/);
-  assert.throws(() => check('function add(a, b) { return a + b }', undefined, { a: 2, b: 40 }, false), /write \(\{ a \}\)$/);
+  assert.throws(() => check('function add(a, b) { return a + b }', undefined, { a: 2, b: 40 }), /write \(item, \{ args: \{ a, b \} \}\)$/);
+  assert.throws(() => check('function add(a, b) { return a + b }', undefined, { a: 2, b: 40 }, false), /write \(\{ a, b \}\)$/);
   assert.throws(() => check('async text => text.length', { id: 1, text: 'abc' }, {}), /would not get the field text/);
   assert.throws(() => check('({ price }, rate) => price * rate', { price: 1, rate: 2 }, {}), /would not get the field rate/);
   assert.throws(() => check('(item, rounded = true) => rounded', 1, {}), /its parameter rounded/);
   assert.throws(() => check('(n) => [...new Array(n)].length', { n: 3 }, {}), /would not get the field n/);
   assert.throws(() => check('(e) => e * table["rate"]', { e: 3 }, {}), /would not get the field e/);
   assert.throws(() => check('(x, y, z) => z', 1, {}), /third parameter/);
+});
+
+test('the advice has the whole signature', () => {
+  for (const [code, item, args, signature] of [
+    ['function add(a, b) { return a + b }', { a: 1, b: 2 }, {}, '({ a, b })'],
+    ['(a, b = 2, c = [1, ")"]) => a + b', { a: 1 }, {}, '({ a }, { args: { b = 2, c = [1, ")"] } })'],
+    ['({ price }, rate) => price * rate', { price: 1, rate: 2 }, {}, '({ price, rate })'],
+    ['(row, rate) => row.price * rate', { price: 1 }, { rate: 2 }, '(row, { args: { rate } })'],
+    ['(a, job) => a + job.index', { a: 1 }, {}, '({ a }, job)'],
+    ['text => text.length', { text: 'a' }, {}, '({ text })'],
+  ]) {
+    assert.throws(() => check(code, item, args), ({ message }) => message.endsWith(`write ${signature}`), code);
+  }
+});
+
+test('a pattern for the job takes neither typed values nor defaults for its own', () => {
+  assert.throws(() => check('({ x }, { offset = 100, seed = 42 }) => x', { x: 1 }, {}), /the job's own offset would replace/);
+  assert.throws(() => check('(x, { args: { a }, /* , */ seed: s = 4 } = {}) => s', 1, {}), /the job's own seed would replace/);
+  assert.throws(() => check('({ x }, { rate = 1 }) => x * rate', { x: 1, rate: 3 }, {}), /would not get the field rate/);
+  assert.throws(() => check('({ x }, { rate = 1 }) => x * rate', { x: 1 }, { rate: 3 }), /would not get the argument rate/);
+  assert.throws(() => check('({ x }, { offset }) => x + offset', { x: 1 }, { offset: 3 }), /would not get the argument offset/);
+  check('({ x }, { rate = 1 }) => x * rate', { x: 1 }, {});
+  check('(x, { index, seed, args: { seed: own = 1, offset = 2 }, restored = 0 }) => x', { index: 1 }, { seed: 3 });
 });
 
 test('a parameter that is used as the item or the job may have any name', () => {

@@ -1,5 +1,6 @@
 //! Job routes: submission, status and control.
 
+mod absent_columns;
 mod archive;
 mod calls;
 mod checking;

@@ -238,6 +238,44 @@ async fn mistakes_are_reported_and_finished_results_are_kept() -> Result<()> {
         assert_says(&ran, code, "--missing tbd");
         assert_eq!(ran.stderr.matches("Line 3").count(), 1, "{}", ran.stderr);
     }
+    fs::write(net.data().join("a.csv"), "id,w\na,1\nb,2\n")?;
+    fs::write(net.data().join("b.csv"), "id,w\n,mm\nc,3\nd,4\n")?;
+    for (input, code, words) in [
+        ("@a.csv @b.csv", 1, "delete that line"),
+        ("@a.csv @b.csv --header 1-2", 1, "an item would be lost"),
+        ("@b.csv @b.csv", 1, "--header 1-2"),
+        ("@b.csv --header 1-2", 0, r#""value":5"#),
+    ] {
+        let ran = run(
+            &net,
+            &format!("map @p.js --input {input}"),
+            "({w}) => w + 1",
+        )
+        .await?;
+        assert_says(&ran, code, words);
+    }
+    let line = "map @p.js --input @a.csv --output @good.csv";
+    for (function, code, words) in [
+        ("row => row.weight > 1", 1, "not among the columns: id, w"),
+        ("({weight}) => 2 * weight", 1, "calculates with 'weight'"),
+        ("row => row.weight ? row.weight * 2 : 0", 0, "Wrote"),
+        ("({w, weight = 7}) => w * weight", 0, "Wrote"),
+        ("({w}, {offset = 100}) => w + offset", 4, "good.csv.old"),
+    ] {
+        assert_says(&run(&net, line, function).await?, code, words);
+    }
+    assert!(fs::read_to_string(net.data().join("good.csv.old"))?.contains("b,2,14"));
+    for (parameters, name, words) in [
+        ("x, offset", "ofset", "'ofset', and takes 'offset'"),
+        ("x, flag=True, rate=1", "rte", "'rte', and takes 'rate'"),
+    ] {
+        fs::write(
+            net.data().join("f.py"),
+            format!("def f({parameters}):\n    return x"),
+        )?;
+        let line = format!("map @f.py --grid x=1,2 --grid {name}=50");
+        assert_says(&run(&net, &line, "").await?, 2, words);
+    }
     let line = "map @p.js --grid n=0,1 --reducer sum:*";
     let not_a_number = run(&net, line, "({n}) => ({share: n / n})").await?;
     assert_says(&not_a_number, 3, "NaN arrives as null");

@@ -17,7 +17,8 @@ use store::random;
 use super::results::flag;
 use super::submit::accept;
 use super::{
-    checking, data_limits, doubts, long_integers, missing_inputs, reuse, stored_file, typed_names,
+    absent_columns, checking, data_limits, doubts, long_integers, missing_inputs, reuse,
+    stored_file, typed_names,
 };
 use crate::api::extract::ApiClient;
 use crate::api::idempotency::{Origin, Submission};
@@ -140,6 +141,7 @@ async fn find(
         missing_inputs::check_items(app, dataset).await?;
         doubts::check(&view, body, request.language, code)?;
         typed_names::check_grid(&view, body, request.language, code)?;
+        absent_columns::check(&view, request.language, code)?;
         found.data = Some((view.items, view.bytes));
     }
     Ok((found, files))

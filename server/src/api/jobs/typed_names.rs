@@ -81,8 +81,19 @@ fn find_mistake(names: &[String], args: &Value, language: Language, code: &str) 
         language == Language::Python
             && (is_of_job(name) && !keeps_default || OTHER_PARAMETERS.contains(&name))
     };
-    let name = ignored.first()?;
-    if let Some(missing) = (taken.iter()).find(|it| !names.contains(it) && !is_given(it)) {
+    let name = *ignored.first()?;
+    let lacking = || taken.iter().filter(|it| !names.contains(it));
+    // A close spelling also counts against a parameter that the shard would fill.
+    let misspelt = ignored.iter().find_map(|name| {
+        let is_open = |it: &&String| !is_given(it) || SHARD_PROPERTIES.contains(&it.as_str());
+        Some((
+            *name,
+            lacking().filter(is_open).find(|it| is_typo(name, it))?,
+        ))
+    });
+    if let Some((name, missing)) =
+        misspelt.or_else(|| Some((name, lacking().find(|it| !is_given(it))?)))
+    {
         return Some(format!(
             "The program does not take the grid's '{name}', and takes '{missing}', which the grid does not have. \
              Correct the name. If '{name}' only repeats the runs, let the program take it too, or add '{missing}' to the grid."
@@ -95,6 +106,12 @@ fn find_mistake(names: &[String], args: &Value, language: Language, code: &str) 
          To vary '{missing}', give the grid that name and read it as item[\"{missing}\"]. If '{name}' only repeats the runs, \
          let the program take it too, or pass the argument '{missing}'."
     ))
+}
+
+/// Whether two names differ by one keystroke. Very short names do so by chance, and very long ones are slow to compare.
+fn is_typo(name: &str, meant: &str) -> bool {
+    [name, meant].iter().all(|it| (3..=64).contains(&it.len()))
+        && strsim::damerau_levenshtein(&name.to_lowercase(), &meant.to_lowercase()) <= 1
 }
 
 /// Whether the Python functions that have the parameter `name` all give it a default, which the shard's value never replaces.

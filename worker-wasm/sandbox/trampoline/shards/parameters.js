@@ -18,12 +18,57 @@ const WORD_BEFORE = /[\w$]$/;
 const WORD_AFTER = /^[\w$]/;
 /** The characters around a name that the patterns above look at. */
 const CONTEXT_CHARS = 100;
+// Captures a parameter without parentheses, or else ends after the opening one.
+const LIST_START = /^(?:async\s+)?([\w$]+)\s*=>|^[^(]*\(/;
+// Captures a comment, an opening bracket or a closing one. Otherwise it matches a string or one character.
+const LIST_TOKEN = /^(?:(\/\/.*|\/\*[^]*?\*\/)|([([{])|([)\]}])|(["'`])(?:\\[^]|(?!\4)[^\\])*\4|[^])/;
+const TRIMMED = /\S(?:[^]*\S)?/;
+// Captures the name of a parameter or of a pattern's property, and the sign of its default.
+const DECLARED_NAME = /^([\w$]+)\s*(?::\s*[\w$]+\s*)?(=)?/;
+/** The job's properties that a user's own parameter may be named like, and that always have a value. */
+const JOB_NUMBER = /^(?:index|shard|offset|units|seed|attempt|totalShards|totalUnits)$/;
+
+/** @typedef {{ text: string, name: string, hasDefault: boolean, next: ListElement | null }} ListElement */
+
+/**
+ * Splits a list of parameters or a pattern, given the source after its opening bracket. The result is a linked list,
+ * because job code may have changed the methods of arrays.
+ * @param {string} source
+ * @returns {ListElement | null}
+ */
+function elementsOf(source) {
+  let written = '';
+  let at = 0;
+  let hasMore = false;
+  for (let depth = 0; !hasMore; ) {
+    const token = match(LIST_TOKEN, sliceText(source, at));
+    if (token === null || (token[3] !== undefined && depth-- === 0)) break;
+    if (token[2] !== undefined) depth++;
+    at += token[0].length;
+    hasMore = depth === 0 && token[0] === ',';
+    if (!hasMore && token[1] === undefined) written += token[0];
+  }
+  const text = match(TRIMMED, written)?.[0];
+  if (text === undefined) return null;
+  const declared = match(DECLARED_NAME, text);
+  return { text, name: declared?.[1] ?? '', hasDefault: declared?.[2] !== undefined, next: hasMore ? elementsOf(sliceText(source, at)) : null };
+}
+
+/** @param {string} source That of a function. */
+function parametersOf(source) {
+  const start = match(LIST_START, source);
+  return start === null ? null : elementsOf(start[1] ?? sliceText(source, start[0].length));
+}
+
+/** @type {(parameter: ListElement | null | undefined) => ListElement | null} */
+const propertiesOf = (parameter) => (parameter?.text[0] === '{' ? elementsOf(sliceText(parameter.text, 1)) : null);
 
 /**
  * The parameters that may be misunderstood, by name; '' for one that is known to be right.
- * @type {{ job: object | null, first: string, second: string, hasDefault: boolean }}
+ * `pattern` has the properties that the second parameter takes apart.
+ * @type {{ job: object | null, first: string, second: string, hasDefault: boolean, pattern: ListElement | null }}
  */
-let doubted = { job: null, first: '', second: '', hasDefault: false }; // per job
+let doubted = { job: null, first: '', second: '', hasDefault: false, pattern: null }; // per job
 
 /** @type {(holder: unknown, name: string) => boolean} */
 const hasField = (holder, name) => typeof holder === 'object' && holder !== null && getOwnPropertyDescriptor(holder, name) !== undefined;
@@ -51,10 +96,46 @@ function refusal(problem) {
   return new NativeTypeError('the function is called with ' + call + ', so ' + problem);
 }
 
-/** @type {(name: string, isArgument: boolean) => TypeError} */
-function misplaced(name, isArgument) {
-  const pattern = isArgument && job.isProgram ? '(item, { args: { ' + name + ' } })' : '({ ' + name + ' })';
-  return refusal('its parameter ' + name + ' would not get the ' + (isArgument ? 'argument ' : 'field ') + name + '; write ' + pattern);
+/** @type {(list: string, text: string) => string} */
+const appended = (list, text) => (list === '' || text === '' ? list + text : list + ', ' + text);
+
+/**
+ * Returns the parameters with which a function would get the values that its own are named after.
+ * @type {(given: Function, first: unknown, second: unknown, args: unknown) => string}
+ */
+function signatureFor(given, first, second, args) {
+  const list = parametersOf(sourceOfFunction(given));
+  let item = '';
+  let fields = '';
+  let ofJob = '';
+  let named = '';
+  let wholeJob = '';
+  /** @param {ListElement} element */
+  const place = ({ name, text }) => {
+    if (!job.isProgram || (hasField(first, name) && !hasField(args, name))) fields = appended(fields, text);
+    else named = appended(named, text);
+  };
+  for (let it = list; it !== null; it = it.next) {
+    const isTyped = hasField(args, it.name) || hasField(first, it.name);
+    if (it.text[0] === '{') {
+      for (let property = propertiesOf(it); property !== null; property = property.next) {
+        const isOwn = property.hasDefault || hasField(args, property.name);
+        if (it === list) fields = appended(fields, property.text);
+        else if (hasField(second, property.name) && !(isOwn && match(JOB_NUMBER, property.name) !== null)) ofJob = appended(ofJob, property.text);
+        else place(property);
+      }
+    } else if (it === list && !(isTyped && (first === undefined || !isUsedAs(it.name, first)))) item = it.text;
+    else if (it === list?.next && (match(USUAL_NAME, it.name) !== null || isUsedAs(it.name, second))) wholeJob = it.text;
+    else place(it);
+  }
+  if (fields !== '') item = '{ ' + appended(fields, item === '' ? '' : '...' + item) + ' }';
+  if (named !== '') ofJob = appended(appended(ofJob, 'args: { ' + named + ' }'), wholeJob === '' ? '' : '...' + wholeJob);
+  return '(' + appended(item || 'item', ofJob === '' ? wholeJob : '{ ' + ofJob + ' }') + ')';
+}
+
+/** @type {(name: string, isArgument: boolean, signature: string) => TypeError} */
+function misplaced(name, isArgument, signature) {
+  return refusal('its parameter ' + name + ' would not get the ' + (isArgument ? 'argument ' : 'field ') + name + '; write ' + signature);
 }
 
 /** Catches what no name reveals: the job is never a number or a string. @returns {never} */
@@ -72,18 +153,35 @@ export function refuseAsValue() {
 export function checkParameters(given, first, second, args) {
   if (doubted.job !== job) {
     if (given.length > 2) throw refusal('its third parameter would get nothing; take values from those two');
-    const found = match(FIRST_PARAMETERS, sourceOfFunction(given));
+    const source = sourceOfFunction(given);
+    const found = match(FIRST_PARAMETERS, source);
+    const pattern = propertiesOf(parametersOf(source)?.next);
+    let hasOtherNames = false;
+    for (let it = pattern; it !== null; it = it.next) {
+      hasOtherNames ||= !hasField(second, it.name);
+      if (!job.isProgram || match(JOB_NUMBER, it.name) === null) continue;
+      if (it.hasDefault) {
+        const advice = '; remove the default to get that, or write ' + signatureFor(given, first, second, args);
+        throw refusal("the job's own " + it.name + ' would replace the default of its parameter ' + it.name + advice);
+      }
+      if (hasField(args, it.name) && indexOf(job.code, 'args') < 0) throw misplaced(it.name, true, signatureFor(given, first, second, args));
+    }
     const unusual = (name = '_') => (match(USUAL_NAME, name) === null ? name : '');
-    doubted = { job, first: unusual(found?.[1] ?? found?.[2]), second: unusual(found?.[3]), hasDefault: found?.[4] !== undefined };
+    doubted = { job, first: unusual(found?.[1] ?? found?.[2]), second: unusual(found?.[3]), hasDefault: found?.[4] !== undefined, pattern: hasOtherNames ? pattern : null };
+  }
+  for (let it = doubted.pattern; it !== null; it = it.next) {
+    if (!hasField(second, it.name) && (hasField(args, it.name) || hasField(first, it.name))) {
+      throw misplaced(it.name, hasField(args, it.name), signatureFor(given, first, second, args));
+    }
   }
   let name = doubted.first;
   if (name !== '' && (hasField(args, name) || hasField(first, name))) {
-    if (first === undefined || !isUsedAs(name, first)) throw misplaced(name, hasField(args, name));
+    if (first === undefined || !isUsedAs(name, first)) throw misplaced(name, hasField(args, name), signatureFor(given, first, second, args));
     doubted.first = '';
   }
   name = doubted.second;
   if (name !== '' && (hasField(args, name) || hasField(first, name) || doubted.hasDefault)) {
-    if (!isUsedAs(name, second)) throw misplaced(name, !hasField(first, name) || hasField(args, name));
+    if (!isUsedAs(name, second)) throw misplaced(name, !hasField(first, name) || hasField(args, name), signatureFor(given, first, second, args));
     doubted.second = '';
   }
 }
