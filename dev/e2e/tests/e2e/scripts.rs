@@ -318,10 +318,11 @@ async fn cli_notes_truncation_dropped_logs_and_failed_shards() -> Result<()> {
         "1",
     ];
     let some = [&["--code", shards, "--reducer", "collect"], &cut[..]].concat();
-    for more in [&[][..], &["--on-shard-error", "skip"]] {
+    let gap = "Note: the results leave out shard 7, which failed\n";
+    for (more, first) in [(&[][..], ""), (&["--on-shard-error", "skip"], gap)] {
         let failed = run(&[&some[..], more].concat()).await?;
-        let message = "Note: 1 of 10 shards failed; shard 7 for example: ";
-        assert!(failed.stderr.starts_with(message), "{}", failed.stderr);
+        let message = format!("{first}Note: 1 of 10 shards failed; shard 7 for example: ");
+        assert!(failed.stderr.starts_with(&message), "{}", failed.stderr);
         assert!(failed.stderr.contains("bad"), "{}", failed.stderr);
     }
 
