@@ -1,6 +1,5 @@
 """Fixtures: a server that fails on demand, and an executor on real devices where there are some."""
 
-import gc
 import importlib.metadata
 import importlib.util
 import os
@@ -43,11 +42,6 @@ def pytest_collection_modifyitems(items):
             item.add_marker(pytest.mark.skip(reason="needs a POSIX system"))
         if "PIP_NO_INDEX" in os.environ and item.get_closest_marker("package_index"):
             item.add_marker(pytest.mark.skip(reason="needs a package index"))
-
-
-def pytest_collection_finish():
-    """The test files import large libraries, whose objects each full garbage collection would visit again."""
-    gc.freeze()
 
 
 @pytest.fixture(autouse=True, scope="module")
