@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import concurrent.futures
 import contextlib
+import gc
 import os
 import signal
 import socket
@@ -172,6 +173,7 @@ def test_a_failing_constructor_leaves_no_process():
 @pytest.mark.usefixtures("program")
 def test_garbage_collected_cluster_stops_after_its_calls():
     future = LocalCluster(worker=False).submit(abs, 1)
+    gc.collect()  # The cluster is in a reference cycle, and nothing below need start a collection.
     with pytest.raises(concurrent.futures.TimeoutError):
         future.result(0.5)
     assert processes()
