@@ -1,6 +1,6 @@
 //! The C structures and functions of CPython 3.14 and NumPy 2.4 to 2.6 that this crate uses.
 
-use core::cell::Cell;
+use core::cell::{Cell, UnsafeCell};
 use core::ffi::{c_char, c_int, c_void};
 
 /// A function pointer of any signature.
@@ -49,6 +49,29 @@ unsafe impl<T> Sync for Global<T> {}
 impl<T> Global<T> {
     pub(crate) const fn new(value: T) -> Self {
         Self(Cell::new(value))
+    }
+}
+
+/// A static that is written once, before the functions that read it are installed. Unlike [`Global`], it lends its value.
+pub(crate) struct WrittenOnce<T>(UnsafeCell<T>);
+
+// SAFETY: Pyodide has no threads.
+unsafe impl<T> Sync for WrittenOnce<T> {}
+
+impl<T> WrittenOnce<T> {
+    /// `T` must consist of raw pointers.
+    pub(crate) const unsafe fn null() -> Self {
+        Self(UnsafeCell::new(core::mem::zeroed()))
+    }
+
+    /// No reference from [`Self::get`] may be alive.
+    pub(crate) unsafe fn set(&self, value: T) {
+        *self.0.get() = value;
+    }
+
+    pub(crate) fn get(&self) -> &T {
+        // SAFETY: The caller of `set` rules out a write while this reference lives.
+        unsafe { &*self.0.get() }
     }
 }
 

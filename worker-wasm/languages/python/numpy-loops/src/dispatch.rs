@@ -10,12 +10,12 @@ mod operand;
 mod plan;
 mod reduction;
 
-use core::cell::UnsafeCell;
 use core::ffi::CStr;
-use core::mem::{replace, transmute, zeroed};
+use core::mem::{replace, transmute};
 
 use crate::abi::{
     self, Dtype, Function, Global, HAS_SPARE_SLOT, MethodDescriptor, Object, Type, Ufunc,
+    WrittenOnce,
 };
 use crate::hooks::is;
 use operand::Kind;
@@ -40,13 +40,8 @@ struct Numpy {
     reduce_parameters: *mut Object,
 }
 
-struct Shared(UnsafeCell<Numpy>);
-
-// SAFETY: Pyodide has no threads.
-unsafe impl Sync for Shared {}
-
 // SAFETY: All fields are raw pointers.
-static NUMPY: Shared = Shared(UnsafeCell::new(unsafe { zeroed() }));
+static NUMPY: WrittenOnce<Numpy> = unsafe { WrittenOnce::null() };
 /// NumPy's functions for a call of any ufunc, and for `ufunc.reduce`.
 static CALL: Global<Function> = Global::new(core::ptr::null());
 static REDUCE: Global<Function> = Global::new(core::ptr::null());
@@ -54,8 +49,7 @@ static IS_ON: Global<bool> = Global::new(false);
 static HANDLED_CALLS: Global<u32> = Global::new(0);
 
 fn numpy() -> &'static Numpy {
-    // SAFETY: The only write happens before the fronts are switched on.
-    unsafe { &*NUMPY.0.get() }
+    NUMPY.get()
 }
 
 /// Lets tests compare calls with and without the fronts. Returns the number of calls that these have handled.
@@ -79,14 +73,14 @@ unsafe extern "C" fn hook_dispatch(
     if is_known && apply {
         let get = |name: &CStr| abi::PyObject_GetAttrString(objects, name.as_ptr());
         let dtypes = get(c"dtypes");
-        *NUMPY.0.get() = Numpy {
+        NUMPY.set(Numpy {
             api,
             ufunc_api,
             ndarray: get(c"ndarray").cast(),
             dtypes: core::array::from_fn(|at| abi::PyTuple_GetItem(dtypes, at as isize).cast()),
             no_value: get(c"no_value"),
             reduce_parameters: get(c"reduce_parameters"),
-        };
+        });
         let function = &mut (*method.definition).function;
         REDUCE.0.set(replace(function, reduce as Function));
         IS_ON.0.set(true);

@@ -1,12 +1,10 @@
 //! The Python objects that `switches.py` provides, and helpers for calling them.
 
-use core::cell::UnsafeCell;
 use core::ffi::CStr;
-use core::mem::zeroed;
 use core::ptr::null_mut;
 
 use crate::abi::number::DOUBLE;
-use crate::abi::{self, Function, Object, Type};
+use crate::abi::{self, Function, Object, Type, WrittenOnce};
 
 /// Each object is the attribute of that name in the argument of [`set_python_objects`], where it is explained.
 pub(crate) struct Objects {
@@ -26,18 +24,12 @@ pub(crate) struct Objects {
     pub(crate) widened: *mut Object,
 }
 
-struct Shared(UnsafeCell<Objects>);
-
-// SAFETY: Pyodide has no threads.
-unsafe impl Sync for Shared {}
-
 // SAFETY: All fields are raw pointers.
-static OBJECTS: Shared = Shared(UnsafeCell::new(unsafe { zeroed() }));
+static OBJECTS: WrittenOnce<Objects> = unsafe { WrittenOnce::null() };
 
 /// All pointers are null until [`set_python_objects`] has run.
 pub(crate) fn objects() -> &'static Objects {
-    // SAFETY: The only write happens before any of the functions that read are installed.
-    unsafe { &*OBJECTS.0.get() }
+    OBJECTS.get()
 }
 
 /// Keeps the references for good.
@@ -45,7 +37,7 @@ pub(crate) fn objects() -> &'static Objects {
 unsafe extern "C" fn set_python_objects(namespace: *mut Object, api: *const Function) {
     let get = |name: &CStr| abi::PyObject_GetAttrString(namespace, name.as_ptr());
     let (classes, dtypes, keys) = (get(c"scalar_classes"), get(c"dtypes"), get(c"origin_keys"));
-    *OBJECTS.0.get() = Objects {
+    OBJECTS.set(Objects {
         api,
         ndarray: get(c"ndarray").cast(),
         scalar_classes: core::array::from_fn(|at| {
@@ -61,7 +53,7 @@ unsafe extern "C" fn set_python_objects(namespace: *mut Object, api: *const Func
         as_requested: get(c"as_requested"),
         may_hold_default: get(c"may_hold_default"),
         widened: get(c"widened"),
-    };
+    });
 }
 
 pub(crate) fn none() -> *mut Object {
