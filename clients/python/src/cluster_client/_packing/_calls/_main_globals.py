@@ -16,7 +16,7 @@ from .._pickling import _modules, _names, _source
 from .._pickling._program import Packed
 from .._pickling._scanner import MAIN_GUARDS
 
-_SCALARS = (bool, int, float, complex, str, type(None))
+_SCALARS = (bool, int, complex, str, type(None))
 _CONTAINERS = (list, dict, set, bytearray)
 _CHANGING_METHODS = frozenset(("add", "append", "clear", "extend", "insert", "remove", "reverse", "sort", "update"))
 
@@ -61,8 +61,9 @@ def _main_globals() -> dict[str, Any]:
 
 
 def _mark_of(value: object) -> object:
-    # A NaN would not equal itself.
-    return repr(value) if type(value) is float else (type(value), value) if type(value) in _SCALARS else id(value)
+    if type(value) is float:
+        return repr(value)  # A NaN would not equal itself.
+    return (type(value), value) if type(value) in _SCALARS else id(value)
 
 
 def _reads(code: Packed, initializer: Packed | None) -> Iterator[tuple[_Variable, object]]:
