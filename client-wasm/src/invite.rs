@@ -28,7 +28,7 @@ pub struct LatestInvite {
     /// Whether the server had a self-signed certificate then.
     #[serde(default)]
     pub is_self_signed: bool,
-    /// Its address for keys then, if that ends in a fingerprint.
+    /// The server's address for keys, if that ends in a fingerprint.
     pub pinned_url: Option<String>,
 }
 

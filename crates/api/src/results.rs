@@ -31,7 +31,7 @@ pub struct ResultLine {
     /// The error, if there is no value.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error: Option<ItemError>,
-    /// What the program lacked; only with `misses=1`, for a command line, and beside a note or an error.
+    /// The record of the program's misses; only with `misses=1`, for a command line, and beside a note or an error.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub misses: Option<Box<Misses>>,
     /// The last line of a followed stream. Reconnect if the stream ends without it.

@@ -56,7 +56,7 @@ const MAX_NOTES: usize = 20;
 /// Maximum number of column names in an error message.
 const MAX_NAMES: usize = 50;
 
-/// What a workbook says about a sheet besides its cells.
+/// A sheet's merged ranges and hidden columns.
 #[derive(Debug, Clone, Copy, Default)]
 struct Formatting<'s> {
     merged: &'s [Dimensions],

@@ -10,7 +10,7 @@ use sha2::{Digest, Sha256};
 use crate::digest::hex_sha256;
 use crate::tools::{files_below, read, rustc};
 
-/// What the builder is made from. Its program would not do as a key: xtask and the server's build script each compile
+/// The builder's sources. Its executable would not do as a key: xtask and the server's build script each compile
 /// their own, and share the steps' outputs.
 const BUILDER_SOURCES: [&str; 4] = [
     "Cargo.lock",
@@ -19,7 +19,7 @@ const BUILDER_SOURCES: [&str; 4] = [
     "shared/oldest-browsers.json",
 ];
 
-/// A hash of what a step depends on. Each one includes the tools and the builder.
+/// A hash of a step's inputs, which always include the tools and the builder.
 #[derive(Debug, Clone)]
 pub(crate) struct Inputs(Sha256);
 

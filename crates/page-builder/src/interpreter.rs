@@ -26,7 +26,7 @@ use crate::digest::hex_sha256;
 use crate::tools::{read, run, rustc};
 use module::Module;
 
-/// What the module depends on in the runtime's directory.
+/// The module's sources in the runtime's directory.
 const SOURCES: [&str; 15] = [
     "compiler/Cargo.toml",
     "compiler/src",

@@ -28,7 +28,7 @@ const MAX_ELEMENTS: usize = 8192;
 /// The most calls of the inner loop for one call of a ufunc. NumPy gathers many short rows in a buffer, which is faster.
 const MAX_ROWS: usize = 256;
 
-/// What the fronts need from NumPy.
+/// The tables and objects of NumPy that the fronts use.
 struct Numpy {
     api: *const Function,
     ufunc_api: *const Function,

@@ -9,7 +9,7 @@ use crate::abi::{Object, Ufunc};
 /// The length and the stride of an axis.
 type Axis = (usize, isize);
 
-/// What the loop gets for the axis that a vector lacks.
+/// The loop gets this length and stride for the axis that a vector lacks.
 const ABSENT: Axis = (1, 0);
 
 pub(super) unsafe fn call(ufunc: &Ufunc, a: *mut Object, b: *mut Object) -> Option<*mut Object> {

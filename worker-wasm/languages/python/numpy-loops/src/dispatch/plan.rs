@@ -24,7 +24,7 @@ const HAS_NO_FLOAT_ERRORS: c_int = 1 << 1;
 const PLAIN_METHOD: &[u8] = b"legacy_ufunc_wrapper";
 const CACHE_BITS: u32 = 10;
 
-/// What a ufunc is asked to do.
+/// The kind of call for which a loop is needed.
 #[derive(Clone, Copy, PartialEq)]
 pub(super) enum Request {
     /// A call with operands of these kinds. They are equal if there is only one.
