@@ -28,7 +28,7 @@ def checksum(value: object, *, seconds: float = math.inf, is_strict: bool = Fals
 
     A part that cannot be pickled, such as a lock, counts as constant, or with `is_strict` as uncomparable.
     """
-    pickler = _Pickler(seconds, is_strict=is_strict)
+    pickler = ChecksumPickler(seconds, is_strict=is_strict)
     try:
         pickler.dump(value)
     except Uncomparable:
@@ -69,7 +69,7 @@ def is_buffer(value: object) -> bool:
     return kind is memoryview or kind.__module__ == "mmap" or bool(numpy and issubclass(kind, numpy.ndarray))
 
 
-class _Pickler(pickle.Pickler):
+class ChecksumPickler(pickle.Pickler):
     """Its output is only summed, and could not be loaded."""
 
     def __init__(self, seconds: float, *, is_strict: bool) -> None:

@@ -134,7 +134,7 @@ class Watch:
             name = f"`{value.__name__}`" if name == SHARED else name  # A pickle only names a function.
             self._follow(name, [vars(value), value.__defaults__, value.__kwdefaults__, value.__closure__])
         elif _is(value, type):
-            if _is_own_class(value) and not issubclass(value, enum.Enum):
+            if is_own_class(value) and not issubclass(value, enum.Enum):
                 self._probe(f"`{value.__name__}`", lambda: members_of(_class_attributes(value)))
                 self._follow(name, value.__bases__)
         elif kind is CellType:
@@ -145,13 +145,13 @@ class Watch:
             self._visit_buffer(name, value)
         elif read := self._position_reader(value):
             self._probe(name, lambda: [read()])
-            if _generator_reader(value):
+            if generator_reader(value):
                 self.generators.append((name, read))
                 self.generator_objects.append(value)
-        elif not (_is_own_class(kind) or _is(value, _CODE[1:]) or kind.__module__ == "logging"):
+        elif not (is_own_class(kind) or _is(value, _CODE[1:]) or kind.__module__ == "logging"):
             self._visit_library_object(name, value)
-        if _is_own_class(kind) and not _is(value, type):
-            self._probe(name, lambda: [kind, *members_of(_attributes(value))])
+        if is_own_class(kind) and not _is(value, type):
+            self._probe(name, lambda: [kind, *members_of(attributes_of(value))])
             if _has_library_collection_base(kind):
                 self._sample(name, value)
 
@@ -187,7 +187,7 @@ class Watch:
 
     def _visit_library_object(self, name: str, value: Any) -> None:
         kind = type(value)
-        wrapped = _wrapped(value)
+        wrapped = wrapped_by(value)
         if wrapped:
             self._follow(name, wrapped)
             return
@@ -200,7 +200,7 @@ class Watch:
             self._sample(name, value)
         summary = functools.partial(_summary, value)
         self.probes.append((name, summary, summary()))
-        self._follow(name, [it for it in _within(value) if _generator_reader(it)])
+        self._follow(name, [it for it in _within(value) if generator_reader(it)])
 
     def _visit_code(self, code: CodeType, namespace: dict[str, Any]) -> None:
         names, strings = _names_in(code)
@@ -231,7 +231,7 @@ class Watch:
             # An iterator that does not reveal its position is assumed to have advanced.
             is_opaque = kind.__name__ != "count" and not hasattr(kind, "__length_hint__")
             return object if is_opaque else lambda: f"{value!r} {operator.length_hint(value)}"
-        return _generator_reader(value)
+        return generator_reader(value)
 
 
 class Uses(NamedTuple):
@@ -309,7 +309,7 @@ def shared_among(calls: Sequence[Call], others: Sequence[Call] = ()) -> list[obj
     return [it for it in shared.values() if not _is(it, (*_CODE, tuple, BuiltinFunctionType))]
 
 
-def _is_own_class(kind: type) -> bool:
+def is_own_class(kind: type) -> bool:
     name = kind.__module__
     return name != "builtins" and is_own_namespace(getattr(sys.modules.get(name), "__dict__", {"__name__": name}))
 
@@ -340,7 +340,7 @@ def _resolved(value: Any) -> Any:
     return value
 
 
-def _generator_reader(value: Any) -> Callable[[], object] | None:
+def generator_reader(value: Any) -> Callable[[], object] | None:
     """Returns a function that reads the state of a random generator, unless that is a module's default one."""
     random, legacy = sys.modules.get("random"), sys.modules.get("numpy.random.mtrand")
     if random and _is(value, random.Random):
@@ -366,7 +366,7 @@ def _class_attributes(kind: type) -> dict[str, Any]:
     return {name: it for name, it in vars(kind).items() if not name.startswith("__") or type(it) is FunctionType}
 
 
-def _attributes(value: Any) -> dict[str, Any]:
+def attributes_of(value: Any) -> dict[str, Any]:
     """Returns an instance's attributes, except those that a descriptor such as `cached_property` has stored."""
     kind, found = type(value), {}
     with contextlib.suppress(Exception):
@@ -381,7 +381,7 @@ def _attributes(value: Any) -> dict[str, Any]:
 
 
 def _public_attributes(value: object) -> list[Any]:
-    return [member for name, member in _attributes(value).items() if not name.startswith("_")]
+    return [member for name, member in attributes_of(value).items() if not name.startswith("_")]
 
 
 def _summary(value: Any) -> list[Any]:
@@ -394,30 +394,30 @@ def _summary(value: Any) -> list[Any]:
 
 def _has_library_collection_base(kind: type) -> bool:
     """Whether one of the program's classes extends a library's collection, whose content may be in compiled code."""
-    bases = (it for it in kind.__mro__ if not _is_own_class(it) and it.__module__ not in sys.stdlib_module_names)
+    bases = (it for it in kind.__mro__ if not is_own_class(it) and it.__module__ not in sys.stdlib_module_names)
     return any("__len__" in vars(it) for it in bases)
 
 
-def _wrapped(value: Any) -> list[Any]:
+def wrapped_by(value: Any) -> list[Any]:
     if _is(value, functools.partial):
         return [value.func, *value.args, *value.keywords.values()]
     if _is(value, (MethodType, BuiltinFunctionType, classmethod, staticmethod, property)):
         return [getattr(value, name, None) for name in ("__self__", "__func__", "fget", "fset")]
-    return [it for name, it in _attributes(value).items() if name == "__wrapped__"] if callable(value) else []
+    return [it for name, it in attributes_of(value).items() if name == "__wrapped__"] if callable(value) else []
 
 
 def _parts(value: Any) -> Iterable[Any]:
     if _is(value, _CONTAINERS):
         return islice(dict.values(value) if _is(value, dict) else value, SAMPLE)
-    return () if _is(value, _CODE[1:]) else _wrapped(value) or _attributes(value).values()
+    return () if _is(value, _CODE[1:]) else wrapped_by(value) or attributes_of(value).values()
 
 
 def _visible_parts(value: Any) -> Iterable[Any]:
     """Like `_parts`, but without a library's own machinery, which may not even survive pickling by itself."""
-    if _is(value, (*_CONTAINERS, *_CODE)) or _is_own_class(type(value)) or _wrapped(value):
+    if _is(value, (*_CONTAINERS, *_CODE)) or is_own_class(type(value)) or wrapped_by(value):
         return _parts(value)
     held = (it for it in _within(value) if it is not value)
-    return [*_public_attributes(value), *(it for it in held if _generator_reader(it) or _is_own_class(type(it)))]
+    return [*_public_attributes(value), *(it for it in held if generator_reader(it) or is_own_class(type(it)))]
 
 
 def _within(value: object, parts_of: Callable[[Any], Iterable[Any]] = _parts) -> Iterator[Any]:
