@@ -65,6 +65,9 @@ class Calls(Task):
     def versions(self, _request):
         return "the code", None
 
+    def premise(self, _request):
+        return lambda: True
+
     def deliver(self, _outcomes):
         self.room.unfinished -= self.calls
 

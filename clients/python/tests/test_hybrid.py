@@ -492,10 +492,12 @@ def test_call_that_leaves_a_temporary_file_stays_local(real_pool, directory, mon
     assert "It changes the temporary directory" in messages and sides(messages)[1] == 0
 
 
+@pytest.mark.posix
 def test_call_with_a_secret_stays_local_even_if_the_script_removes_its_variable(state, directory, monkeypatch):
     monkeypatch.setenv("SERVICE_TOKEN", "made-up-5e1f09")
     definitions = "TOKEN = os.environ.pop('SERVICE_TOKEN', '')\ndef fetch(_): pause(); return len(TOKEN)"
-    _, messages = run(directory, until_noted("fetch"), "--hybrid", definitions=definitions)
+    body = "multiprocessing.set_start_method('fork')" + textwrap.dedent(until_noted("fetch"))  # It has the token too.
+    _, messages = run(directory, body, "--hybrid", definitions=definitions)
     assert "--env SERVICE_TOKEN" in messages and not (state.jobs or state.files)
 
 

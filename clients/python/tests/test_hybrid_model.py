@@ -72,6 +72,9 @@ class Call(Task, Owner):
     def versions(self, _request):
         return "the code", None
 
+    def premise(self, _request):
+        return lambda: True
+
     def deliver(self, outcomes):
         self.outcomes += outcomes
 

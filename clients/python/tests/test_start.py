@@ -139,64 +139,6 @@ def test_statement_is_repeated_only_if_its_effect_in_a_process_is_known(tmp_path
     assert inherited(tmp_path, monkeypatch, text, method) == expected
 
 
-GLOBALS = """
-import argparse, csv, sys
-N, OTHER, TABLE, OPTIONS = 1.0, 1, {}, argparse.Namespace()
-def work(local=0): return N, TABLE, OPTIONS, csv, local, count
-def tune():
-    global N
-    N = 2
-def shadow():
-    N = TABLE = {}
-    TABLE["a"] = 1
-def enclose(OTHER):
-    def count():
-        nonlocal OTHER
-        OTHER += 1
-    return count
-count = enclose(1)
-"""
-#: A start method, a statement between the opening of the pool and its first call, and the globals that then differ.
-CHANGES = [
-    ("spawn", "N = 500", ["N"]),
-    ("forkserver", "for N in 1, 2: pass", ["N"]),
-    ("spawn", "tune()", ["N"]),
-    ("spawn", "TABLE['a'] = OPTIONS.size = 1", ["OPTIONS", "TABLE"]),
-    ("spawn", "TABLE.update(a=1)", ["TABLE"]),
-    ("spawn", "OTHER = local = TABLE.get(1); shadow(); [N for N in 'a']; csv.size = 1", []),
-    ("loky", "N = 500", []),
-    ("fork", "tune()", ["N"]),
-    ("fork", "N = float(1); OTHER = 2", []),
-]
-
-
-@pytest.mark.parametrize(("method", "change", "expected"), CHANGES)
-def test_globals_that_only_the_main_process_has_are_found(tmp_path, monkeypatch, method, change, expected):
-    script = tmp_path / "script.py"
-    script.write_text(f"{GLOBALS}{GUARD}start = open_pool()\n  {change}\n")
-    monkeypatch.delitem(sys.modules, "csv")  # The script changes a copy of the module.
-    main = type(sys)("__main__")
-    main.__file__, main.open_pool = str(script), lambda: Start(method, Statements(), forks_again=False)
-    monkeypatch.setitem(sys.modules, "__main__", main)
-    exec(compile(script.read_text(), script, "exec"), vars(main))
-    assert main.start.inherited(packed(main.work), None).other_globals == expected
-
-
-def test_random_function_does_not_mix_two_values_of_a_global(state, directory):  # noqa: F811
-    definitions = """
-        import random
-        N = 10
-
-        def draw(_):
-            time.sleep(0 if is_device() else 0.05)
-            return N + random.random()
-    """
-    body = "N = 500\nprint({*map(int, multiprocessing.get_context('spawn').Pool(2).map(draw, range(100), 1))})"
-    output, messages = run(directory, body, "--hybrid", definitions=definitions)
-    assert output == ["{10}"]
-    assert "changes `N` only in its main process" in messages
-
-
 def test_each_submission_gets_the_current_value_of_a_setting(pool, monkeypatch):
     def width():
         return calendar.width

@@ -88,10 +88,13 @@ class ChecksumPickler(pickle.Pickler):
 
     def _add(self, content: memoryview) -> None:
         for start in range(0, len(content), _SLICE_BYTES):
-            is_late = self._deadline is not None and time.thread_time() > self._deadline
-            if is_late or self._object_bytes > _MAX_OBJECT_BYTES:
-                raise Uncomparable("too large to check for changes")
+            self.check_limits()
             self.crc = zlib.crc32(content[start : start + _SLICE_BYTES], self.crc)
+
+    def check_limits(self) -> None:
+        is_late = self._deadline is not None and time.thread_time() > self._deadline
+        if is_late or self._object_bytes > _MAX_OBJECT_BYTES:
+            raise Uncomparable("too large to check for changes")
 
     def reducer_override(self, value: Any) -> Any:
         kind = type(value)
@@ -113,7 +116,9 @@ class ChecksumPickler(pickle.Pickler):
         if isinstance(reduced, str):
             return str, (reduced,)
         if len(reduced) > 2:
-            return *reduced[:2], _without_caches(kind, reduced[2]), *reduced[3:]
+            state = _without_caches(kind, reduced[2])
+            # An object without attributes has None for its state.
+            return *reduced[:2], (state or None) if type(state) is dict else state, *reduced[3:]
         return reduced
 
 

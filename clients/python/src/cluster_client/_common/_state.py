@@ -64,6 +64,9 @@ class Watch:
         #: The names that the code uses, and the strings among its constants and globals.
         self.names: set[str] = set()
         self.strings: list[str] = []
+        #: The globals that each piece of that code can reach, with the names that it uses, and the program's classes.
+        self.globals: list[tuple[dict[str, Any], set[str]]] = []
+        self.classes: list[type] = []
         self._members = _MAX_MEMBERS
         self._bytes = _MAX_BYTES
         self._pending = {key: (f"`{it.__name__}`", it) for key, it in self._code.items()}
@@ -137,6 +140,7 @@ class Watch:
             if is_own_class(value) and not issubclass(value, enum.Enum):
                 self._probe(f"`{value.__name__}`", lambda: members_of(_class_attributes(value)))
                 self._follow(name, value.__bases__)
+                self.classes.append(value)
         elif kind is CellType:
             self._probe(name, lambda: members_of(value))
         elif _is(value, _CONTAINERS):
@@ -208,6 +212,7 @@ class Watch:
         self.strings += strings
         spaces = [namespace]
         for space in spaces:  # It grows by the program's modules that the code names.
+            self.globals.append((space, names))
             for name in sorted(names & space.keys()):
                 self._probe(f"`{name}`", functools.partial(_variable, space, name))
                 value = _resolved(space[name])

@@ -146,6 +146,8 @@ class Settings(CallHooks):
                 self._write(name, sys.modules[name])
 
     def begin_initializer(self) -> None:
+        if self._pinned.pop("decimal", None):  # An initializer that runs again may add to the precision.
+            self._write("decimal", sys.modules["decimal"])
         self._uninitialized = self._read()
 
     def end_initializer(self) -> None:

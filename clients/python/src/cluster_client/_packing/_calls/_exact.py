@@ -5,13 +5,14 @@ from __future__ import annotations
 import contextlib
 import math
 import os
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cache, partial
 from typing import Any
 
 from ..._adapters import UNPICKLING
 from ..._codec import _registry
+from ..._codec._registry import Values
 from ..._errors import CannotTravel, doubt
 from ..._support._forking import no_fork
 from ..._support._notices import KINDS, Explain, Notices, Origin
@@ -22,15 +23,16 @@ from .._packages._missing import Requests, import_kinds
 from .._pickling._modules import PACKAGE
 from .._pickling._program import Packed, packed_all
 from .._pickling._statements import Statements, message_of
+from .._pickling._withheld import Reasons
 from .._results._globals import lookups_of
 from .._results._outcomes import SentCode
 from .._results._reading import ExactReader, Listener, Reporting, TentativeReader
 from .._results._unpickling import ResultIsPickle, pickles_results
 from .._results._verdict import Caller
-from . import _main_globals
 from ._batch_options import BatchOptions
 from ._lost_state import LostState
 from ._packing import ExactPacker, Packer
+from ._pool_processes import PoolProcesses
 from ._request import Request, ResultReader
 from ._snapshot import ProcessSettings
 from ._start import FORK, Inherited, OwnStart, Start
@@ -71,6 +73,8 @@ class PoolState:
     warned: Warned = field(default_factory=Warned)
     #: The way in which the pool's processes start, or would start without devices.
     start: Start = field(default_factory=lambda: OwnStart(FORK, Statements()))
+    #: The reports of those processes, if they are the program's own and compute beside devices.
+    processes: PoolProcesses | None = None
     #: Tells apart the pools that use the same interpreters on devices one after another. A device keeps separate module
     #: globals for each value, so a new pool does not see those of an earlier one.
     generation: int = 0
@@ -102,18 +106,27 @@ class ExactRequests:
     _imitates_system = True
 
     def __init__(
-        self, batch_options: BatchOptions, pool: PoolState, *, is_strict: bool = False, may_ask_server: bool = True
+        self,
+        batch_options: BatchOptions,
+        pool: PoolState,
+        *,
+        is_strict: bool = False,
+        may_ask_server: bool = True,
+        of_process: Mapping[str, Values] | None = None,
     ) -> None:
         """`is_strict` is for calls that can be rerun locally.
 
         It rejects a device's result that contains library objects whose methods would be disabled here for safety.
         Without `may_ask_server`, code is packed with all its imports, and not only with those that devices have.
+        `of_process` is for `ProcessSettings`.
         """
         self._may_ask_server = may_ask_server
         self._payload_bytes = math.inf
         self.batch_options, self.pool, self._is_strict = batch_options, pool, is_strict or pool.can_run_locally
         self._options = options = batch_options.options
-        self.state = ProcessSettings(options.variables, pool.generation, imitates_system=self._imitates_system)
+        self.state = ProcessSettings(
+            options.variables, pool.generation, imitates_system=self._imitates_system, of_process=of_process
+        )
         self._origin = Origin.here()
         has_data, has_group = bool(options.files), group_of(options.fields) is not None
         self.files = Submission(pool.sharing, batch_options.uploads, has_data, has_group)
@@ -151,22 +164,27 @@ class ExactRequests:
         frozen, key = self.pool.frozen, tuple(map(id, definitions))
         if frozen is None:
             return self._pack_now(definitions)
-        if (known := frozen.get(key)) is None:
+        known = frozen.get(key)
+        if known is None or (self.pool.processes and self.pool.processes.is_outdated(known[1])):
             if len(frozen) >= _MAX_FROZEN:
                 frozen.clear()
             known = frozen[key] = list(definitions), self._pack_now(definitions)
         return known[1]
 
     def _pack_now(self, definitions: Sequence[object]) -> Packed:
+        pack = partial(self._pack_without, definitions)
+        return self.pool.processes.packed(pack) if self.pool.processes else pack({})
+
+    def _pack_without(self, definitions: Sequence[object], unsent: Reasons) -> Packed:
         with no_fork():
-            whole = packed_all(definitions)
+            whole = packed_all(definitions, unsent=unsent)
         if not self._may_ask_server or self._stays_local(whole):
             return whole
         absent = self.batch_options.finder.absent(self._options.packages, whole.needs)
         if not absent:
             return whole
         with no_fork():
-            return packed_all(definitions, absent=absent)
+            return packed_all(definitions, absent=absent, unsent=unsent)
 
     def _stays_local(self, definitions: Packed) -> bool:
         if self._refuses_pickles and not self._is_local:
@@ -223,8 +241,6 @@ class ExactRequests:
             raise ResultIsPickle(request.name)
         for problem in self._unsent_settings(request.definitions):
             doubt(problem)
-        if names := self.inherited(request.definitions).other_globals:
-            doubt(_main_globals.message_of(names))
         self._warn_of_checks(request.definitions)
         prepared, reader = self._prepared(request, listener)
         return prepared, TentativeReader(reader)

@@ -8,7 +8,7 @@ import io
 import logging
 import pickle
 import sys
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
 from ..._codec._registry import Values
@@ -29,6 +29,7 @@ from .._pickling._program import packed_all
 from .._results._logs import Logs
 from . import _facts, _time_zone
 from ._environment import Environment, Variables
+from ._value_hash import value_hash
 
 _ATOMS = (str, int, float, bool, type(None))
 #: Functions that read the standard library's settings on the user's machine, by module name.
@@ -42,14 +43,19 @@ _READERS: dict[str, Callable[[Any], Values]] = {
 class _Reading:
     """The settings of the modules that this process has imported, as the submitting thread sees them."""
 
-    def __init__(self, variables: Variables, generation: int, imitates_system: bool) -> None:
+    def __init__(
+        self, variables: Variables, generation: int, imitates_system: bool, of_process: Mapping[str, Values]
+    ) -> None:
         self.environment = Environment(variables)
         #: Messages about settings that will not apply, each with a module whose users it concerns.
         self.problems: list[tuple[str, str]] = []
         self.settings: dict[str, Values] = {
-            "os": self.environment.sent,
-            "builtins": _facts.read(sends_arguments=ARGUMENTS in variables, generation=generation),
+            "os": of_process.get("os", self.environment.sent),
+            "builtins": _facts.read(sends_arguments=ARGUMENTS in variables, generation=generation)
+            | of_process.get("locale", {}),
         }
+        #: The settings before they were made portable.
+        self.values = dict(self.settings)
         if not imitates_system:
             self.settings["builtins"]["encoding"] = "utf-8"
         for name in imported_settings():
@@ -60,6 +66,9 @@ class _Reading:
             except Exception as error:  # Another thread is importing the module, or its internals have changed.
                 self._report(name, f"Cannot read the {title_of(name)} for devices: {error!r}")
             else:  # A library's settings may hold any object.
+                if name in of_process and (_effective(name, values) or _effective(name, of_process[name])):
+                    values = of_process[name]
+                self.values[name] = values
                 self.settings[name] = values if name in TITLES else dict(self._portable(name, values))
         if _relies_on_floating_point_errors(self.settings):
             self.problems += [(name, ADVICE["errstate"]) for name in _error_modes.PACKAGES]
@@ -78,10 +87,22 @@ class _Reading:
 class ProcessSettings:
     """The settings of the user's process, such as its time zone and warning filters, pickled for devices to apply."""
 
-    def __init__(self, variables: Variables, generation: int = 0, *, imitates_system: bool = True) -> None:
-        """Without `imitates_system`, calls get POSIX paths and UTF-8 on any machine."""
+    def __init__(
+        self,
+        variables: Variables,
+        generation: int = 0,
+        *,
+        imitates_system: bool = True,
+        of_process: Mapping[str, Values] | None = None,
+    ) -> None:
+        """Without `imitates_system`, calls get POSIX paths and UTF-8 on any machine.
+
+        `of_process` has the settings that a process of the program's pool has reported, which replace these.
+        """
         self._variables, self._generation, self.imitates_system = variables, generation, imitates_system
-        reading = _Reading(variables, generation, imitates_system)
+        self._of_process = of_process or {}
+        reading = _Reading(variables, generation, imitates_system, self._of_process)
+        self._values = reading.values
         self.environment, self.problems = reading.environment, reading.problems
         file = io.BytesIO()
         pickler = pickle.Pickler(file, 5)
@@ -93,7 +114,7 @@ class ProcessSettings:
 
     def is_current(self) -> bool:
         """Whether the settings that the current thread sees, such as its warning filters, still equal this snapshot."""
-        now = _Reading(self._variables, self._generation, self.imitates_system)
+        now = _Reading(self._variables, self._generation, self.imitates_system, self._of_process)
         return (
             now.settings == self._settings
             # Compare the order of the warning filters too. Dict equality ignores it, but Python applies the
@@ -101,6 +122,19 @@ class ProcessSettings:
             and list(now.settings.get("warnings", ())) == list(self._settings.get("warnings", ()))
             and (now.problems, now.environment.names) == (self.problems, self.environment.names)
         )
+
+    def agrees_with(self, of_process: Mapping[str, Values]) -> bool:
+        """Whether calls compute the same with this snapshot as with the settings that a process has reported."""
+        if of_process is self._of_process:
+            return True
+        own = self._values | {"locale": {it: self._values["builtins"][it] for it in of_process.get("locale", ())}}
+        common = of_process.keys() & own.keys()
+        return all(value_hash(_effective(it, own[it])) == value_hash(_effective(it, of_process[it])) for it in common)
+
+
+def _effective(module: str, values: Values) -> Values:
+    """Leaves out warning filters that make no warning raise. The main process filters the warnings of devices."""
+    return {} if module == "warnings" and all(it[0] != "error" for it in values) else values
 
 
 def _relies_on_floating_point_errors(settings: dict[str, Values]) -> bool:

@@ -21,7 +21,6 @@ from .._pickling._own_modules import certainly_imported, importable_main
 from .._pickling._program import Packed
 from .._pickling._scanner import Statement
 from .._pickling._statements import Statements, seeded_module
-from ._main_globals import assigned_since, changed_by_main_block, main_marks
 
 FORK = "fork"
 LOKY = "loky"
@@ -43,8 +42,6 @@ class Inherited(NamedTuple):
     unsent: Sequence[Statement]
     #: The values that the steps have taken from this process, by their place.
     numbers: Mapping[str, str | None]
-    #: The globals that the code reads, and that have other values in the pool's processes than here.
-    other_globals: Sequence[str] = ()
 
     def is_current(self) -> bool:
         return all(number_at(place) == number for place, number in self.numbers.items())
@@ -64,39 +61,29 @@ class Start:
 
     def __init__(self, method: str, statements: Statements, *, forks_again: bool = True) -> None:
         """`forks_again` means that a process may also be forked later, as at an executor's first call."""
-        self._method = method
+        self.method = method
         self._statements = statements
         self._forks_again = forks_again
         #: The statements that have run before the fork, each with the number that it has left.
         self._forked: dict[Statement, str | None] = {}
-        self._marks: Mapping[str, object] = {}
         if method == FORK:
             self._note_fork()
 
     def _note_fork(self) -> None:
         try:
-            self._marks = main_marks()
             self._forked = {it: _number_of(it) for it in self._statements.executed()}
         except Exception:  # The pool must open all the same. Every statement is then doubted.
             self._forks_again = True
 
     def inherited(self, definitions: Packed, initializer: Packed | None) -> Inherited:
         executed = self._statements.unsent(definitions, initializer)
-        if self._method == FORK:
+        if self.method == FORK:
             held, numbers = self._after_fork(executed, definitions, initializer)
         else:
             held, numbers = self._after_imports(executed, definitions, initializer), {}
         # Such an object arrives with the state that it has here, and not with that in a process.
         held += [_unknown(it) for it in executed if it not in held and _is_state_sent(it, definitions)]
-        found = _inherited(self._seeds_among(held), held, numbers)
-        return found._replace(other_globals=self._other_globals(definitions, initializer))
-
-    def _other_globals(self, definitions: Packed, initializer: Packed | None) -> list[str]:
-        if self._method == LOKY:  # It sends the script's globals with each call.
-            return []
-        if self._method != FORK:
-            return changed_by_main_block(definitions, initializer)
-        return [] if self._forks_again else assigned_since(self._marks, definitions, initializer)
+        return _inherited(self._seeds_among(held), held, numbers)
 
     def _after_fork(
         self, executed: Sequence[Statement], definitions: Packed, initializer: Packed | None
@@ -113,19 +100,19 @@ class Start:
     ) -> list[Statement]:
         imported = self._imported_modules(definitions, initializer)
         found: dict[Statement, Statement] = {}
-        for module, statements in self._statements.of_imports(with_main=self._method != LOKY).items():
+        for module, statements in self._statements.of_imports(with_main=self.method != LOKY).items():
             for it in statements:
                 is_known = module in imported and it in executed and it not in found
                 found[it] = it if is_known else _unknown(it)
         main_file = getattr(sys.modules["__main__"], "__file__", None)
         # Any module may call a constructor while it is imported.
-        anywhere = [it for it in executed if not it.is_located and (self._method != LOKY or it.file != main_file)]
+        anywhere = [it for it in executed if not it.is_located and (self.method != LOKY or it.file != main_file)]
         return self._statements.relevant([*found.values(), *anywhere], definitions, initializer)
 
     def _imported_modules(self, *codes: Packed | None) -> set[str]:
         roots = [str(it.get("__name__")) for code in codes if code for it, _ in code.namespaces]
         roots = [it for it in roots if it != "__main__"]
-        if self._method != LOKY and importable_main():
+        if self.method != LOKY and importable_main():
             roots.append("__main__")
         return certainly_imported(roots)
 
@@ -143,8 +130,8 @@ class Start:
         return seeds
 
     def _is_followed_by_fork(self, statement: Statement) -> bool:
-        if self._method != "forkserver" or not _preloads_main():
-            return self._method == FORK
+        if self.method != "forkserver" or not _preloads_main():
+            return self.method == FORK
         preloaded = certainly_imported(["__main__"])
         modules = self._statements.of_imports(with_main=True)
         runners = {name for name, statements in modules.items() if statement in statements}
@@ -168,7 +155,7 @@ class OwnStart(Start):
     def inherited(self, definitions: Packed, initializer: Packed | None) -> Inherited:
         executed = self._statements.unsent(definitions, initializer)
         held = executed
-        if executed and self._method != FORK:
+        if executed and self.method != FORK:
             held = self._after_imports(executed, definitions, initializer)
         seeds = self._seeds_among([it for it in executed if it in held])
         if not self._has_processes:

@@ -21,6 +21,7 @@ from typing import Any, NamedTuple
 from ..._common import _own_packages, _remote, _subclasses
 from ..._common._lookups import BUILTINS, WithheldAttribute
 from ..._errors import CannotTravel
+from ..._support._variable import Variable
 from . import _annotations, _classes, _definitions, _libraries, _lookups, _modules, _names, _shared, _source
 from ._definitions import ArgumentPickler, Call
 from ._libraries import Mode
@@ -89,6 +90,8 @@ class Pickler(pickle.Pickler):
         #: The names of the globals that the pickled code uses, including undefined ones. Each entry is
         #: `(globals dict, names)`, keyed by the `id` of the dict.
         self.variables: dict[int, tuple[Namespace, set[str]]] = {}
+        #: The globals and class attributes whose values the pickle has, and does not only import.
+        self.sent: set[Variable] = set()
         #: Whether the pickle depends on more than the globals in `variables`, so that checking those cannot
         #: prove it unchanged. That is so if it includes all variables of a module, or if the code imports a
         #: module that is not loaded yet.
@@ -282,6 +285,7 @@ class Pickler(pickle.Pickler):
         for name, value in state["attributes"].items():
             if self._withholds(kind.__qualname__, name, value):
                 state["attributes"][name] = Call(WithheldAttribute, kind.__qualname__, name)
+        self._note_sent(str(kind.__module__), kind.__qualname__, state["attributes"])
         if self.is_code_only:
             state["attributes"].pop("__doc__", None)
         # The fields of a named tuple are code, and their defaults have been checked.
@@ -291,6 +295,10 @@ class Pickler(pickle.Pickler):
             state["attributes"]["__annotations__"] = _Optional(_annotations.current(kind))
         made = Call(_remote.define_class, id(kind), str(kind.__module__), *make)
         return _remote.last, (*before, made), state, None, None, _remote.complete_class
+
+    def _note_sent(self, module: str, class_name: str, values: Mapping[str, object]) -> None:
+        names = (name for name, it in values.items() if not (name.startswith("__") or isinstance(it, Call)))
+        self.sent.update(Variable(module, class_name, it) for it in names)
 
     def _withholds(self, owner: str, name: str, value: object) -> bool:
         return self._withheld is not None and self._withheld.holds(owner, name, value)
@@ -416,6 +424,8 @@ class Pickler(pickle.Pickler):
             uses = {name: it for name, it in uses.items() if name == "__file__" or _is_bare_code(it)}
         withheld = [name for name, it in uses.items() if self._withholds(_definitions.name_of(namespace), name, it)]
         uses = {name: it for name, it in uses.items() if name not in withheld}
+        if _definitions.is_attached(namespace):
+            self._note_sent(_definitions.name_of(namespace), "", uses)
         registries = {name: it for name, it in uses.items() if type(it) in _remote.REGISTRIES}
         others = {name: it for name, it in uses.items() if name not in registries}
         return [

@@ -11,13 +11,14 @@ import contextlib
 import hashlib
 import json
 import sys
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from importlib import resources
 from types import FunctionType
 from typing import Any, NamedTuple
 
 from ..._errors import CannotTravel
+from ..._support._variable import Variable
 from . import _names, _shared
 from ._blame import blamed
 from ._definitions import FAILURES, is_exported, is_own_function
@@ -27,7 +28,7 @@ from ._payload import Payload
 from ._pickler import InterningPickler, Pickler, attempt
 from ._source import Definition, of_function
 from ._stamp import Stamp
-from ._withheld import Withheld
+from ._withheld import NO_REASONS, Reasons, Withheld
 
 #: The name of `sources()` among the files of a job.
 SOURCES_FILE = ".cluster-client.json"
@@ -100,6 +101,9 @@ class Packed(NamedTuple):
     references: Sequence[object] = ()
     #: For an initializer, the function with its arguments.
     callable: object = None
+    #: The variables whose values are sent, and the hashes of those that a pool's processes must have too.
+    variables: Collection[Variable] = ()
+    hashes: Mapping[Variable, int | str | None] = {}
 
 
 # Cached results that needed a search for computed names, which pickles all of a script's code.
@@ -120,25 +124,32 @@ def packed(function: object, mode: Mode = Mode.EXECUTOR) -> Packed:
     return packed_all([function], mode)
 
 
-def packed_initializer(initializer: Callable[..., object], arguments: Iterable[Any]) -> Packed:
+def packed_initializer(
+    initializer: Callable[..., object], arguments: Iterable[Any], unsent: Reasons = NO_REASONS
+) -> Packed:
     """Packs an initializer with its arguments, which may hold locks."""
     with _shared.accepting_locks():
         call = partial(initializer, *arguments)
-        return packed(call)._replace(callable=call)
+        return packed_all([call], unsent=unsent)._replace(callable=call)
 
 
-def packed_all(definitions: Sequence[object], mode: Mode = Mode.EXECUTOR, absent: Mapping[str, str] = {}) -> Packed:
+def packed_all(
+    definitions: Sequence[object],
+    mode: Mode = Mode.EXECUTOR,
+    absent: Mapping[str, str] = {},
+    unsent: Reasons = NO_REASONS,
+) -> Packed:
     """Packs several functions and classes, which then share their modules.
 
-    `absent` has the reason for each module that devices cannot have.
+    `absent` has the reason for each module that devices cannot have. The `unsent` variables are withheld.
     """
     try:
         if mode is Mode.CLUSTER:
             return _packed(definitions, mode, None)
-        if not absent:
+        if not (absent or unsent):
             with contextlib.suppress(*FAILURES):  # Trying each variable by itself takes twice as long.
                 return _packed(definitions, mode, None)
-        result = _packed(definitions, mode, withheld := Withheld(absent, attempt))
+        result = _packed(definitions, mode, withheld := Withheld(absent, attempt, unsent))
     except FAILURES as error:
         if len(definitions) > 1:
             for definition in definitions:
@@ -154,7 +165,7 @@ def packed_all(definitions: Sequence[object], mode: Mode = Mode.EXECUTOR, absent
         if isinstance(function, partial):
             function = function.func
         _check_certain_uses(function, reasons, absent)
-    return result._replace(withheld=reasons)
+    return result._replace(withheld=reasons | {" ".join(variable): it for variable, it in unsent.items()})
 
 
 def _check_certain_uses(function: object, reasons: Mapping[str, str], absent: Mapping[str, str]) -> None:
@@ -192,7 +203,7 @@ def _packed(definitions: Sequence[object], mode: Mode, withheld: Withheld | None
     pickler, key = payload.pickler, hashlib.sha256(content).hexdigest()
     result = Packed(
         content, key, pickler.needs, pickler.source_paths, pickler.classes, payload.code, pickler.namespaces
-    )._replace(references=payload.references)
+    )._replace(references=payload.references, variables=pickler.sent)
     if search:
         if len(_searches) >= _MAX_SEARCHES:
             _searches.clear()

@@ -93,7 +93,9 @@ def doubts_about(
     """
     name, sections = caller.name, message.sections
     for position, kind, text in notices_in(message):
-        if kind == "global" and text in caller.withheld:
+        if kind == "global" and isinstance(caller.withheld.get(text), Acceptable):  # With consent, it is sent.
+            yield Doubt(position, kind, caller.withheld[text])
+        elif kind == "global" and text in caller.withheld:
             yield Doubt(position, "withheld", f"{name} cannot travel: {caller.withheld[text]}")
         elif kind == "font":  # Two ordinary machines draw other pixels too.
             if can_run_locally and caller.is_compared and (sentence := caller.kinds[kind](text)):

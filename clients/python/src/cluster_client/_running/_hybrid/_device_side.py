@@ -69,6 +69,7 @@ class DeviceSide:
         queue.forecast.remote.capacity = self._host.slots or 0
         while self._ended_attempts:
             self._read_result(*self._ended_attempts.popleft())
+        self._drop_void_checks()
         self._compare_samples()
         self._accept_compared_results()
         self._send_unpicklable()
@@ -181,6 +182,7 @@ class DeviceSide:
                 self._queue.release(attempt.tasks[count:])
                 attempt.shorten(count)
             attempt.check = self._check_for(task, request)
+            attempt.premise = task.source.premise(request)
             # First send the tasks that run both here and on devices: no other result is accepted until theirs match.
             self._add_samples(attempt.check)
             self._start_attempt(attempt, request)
@@ -254,7 +256,8 @@ class DeviceSide:
         if key not in self._checks:
             if len(self._checks) >= _MAX_CHECKS:
                 del self._checks[next(iter(self._checks))]
-            self._checks[key] = Check(task.function, code, is_required=self._compares_results)
+            premise = task.source.premise(request)
+            self._checks[key] = Check(task.function, code, is_required=self._compares_results, premise=premise)
             with self._queue.lock:
                 seconds = task.calls * self._queue.forecast.call_seconds(task.function, self._host.now())
                 # Devices are assumed to get half of the waiting tasks.
@@ -313,6 +316,12 @@ class DeviceSide:
                     and len(self._queue.forecast.remote) < self._limit()
                 ):
                     sample.run_again()
+
+    def _drop_void_checks(self) -> None:
+        for key, check in list(self._checks.items()):
+            if not check.has_passed and check.premise() is False:
+                check.is_void = True
+                del self._checks[key]
 
     def _compare_samples(self) -> None:
         for check in self._checks.values():
@@ -398,10 +407,13 @@ class DeviceSide:
         held = self._awaiting_comparison
         self._awaiting_comparison = []
         for attempt in held:
-            is_unusable = attempt.function.is_banned or any(task.is_cut_off for task in attempt.tasks)
+            assert attempt.check
+            has_premise = True if attempt.task.pickling_error else attempt.premise()
+            is_void = has_premise is False or attempt.check.is_void
+            is_unusable = is_void or attempt.function.is_banned or any(task.is_cut_off for task in attempt.tasks)
             if is_unusable and not attempt.task.pickling_error:
                 self._leave_to_local_processes(attempt, None)
-            elif attempt.check and attempt.check.has_passed:
+            elif has_premise and attempt.check.has_passed:
                 self._accept_result(attempt)
             elif self._is_wanted(attempt):
                 self._awaiting_comparison.append(attempt)

@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+import contextlib
 import time
 from collections.abc import Callable
 from typing import Any, NamedTuple
 
+from ..._cache._observing._wrappers import paused
 from ..._common._batches import until_overrun
 from ..._common._state import SAMPLE, Call, Monitor, Uses, shared_among
 from ..._packing._calls._chunk import Chunk, Sealed
+from ..._packing._calls._process_survey import Answer, Question, Survey, initializing
 
 
 class Report(NamedTuple):
@@ -24,6 +27,7 @@ class Report(NamedTuple):
     cpu_seconds: float = 0.0
     #: Whether the calls may have changed an object that they share.
     changes_arguments: bool = False
+    answer: Answer | None = None
 
 
 _initializer_error: Exception | None = None
@@ -38,19 +42,28 @@ def initialize(observer: Callable[[Call], None] | None, call: Any) -> None:
     call = call.value if isinstance(call, Sealed) else call  # A fork pickles nothing.
     if isinstance(call, Exception):
         _initializer_error = call
-    elif observer:
-        observer((call[0], tuple(call[1]), {}))
-    else:
-        call[0](*call[1])
+        return
+    call = call[0], tuple(call[1]), {}
+    with initializing(call) if call[0] else contextlib.nullcontext():
+        if observer:
+            observer(call)
+        else:
+            call[0](*call[1])
 
 
-def run(chunk: Chunk | Exception, monitor: Monitor, needed: int, stops_overruns: bool) -> Report:
+def run(
+    chunk: Chunk | Exception, monitor: Monitor, needed: int, stops_overruns: bool, question: Question | None
+) -> Report:
     """Runs the first `needed` calls, and the others too if those may have left state for them.
 
     With `stops_overruns`, a call is not needed if it would start after the task has overrun.
     """
     if isinstance(chunk := _initializer_error or chunk, Exception):
         return Report([], None, chunk)
+    survey = answer = None
+    if question:
+        with paused, contextlib.suppress(Exception):  # The calls must run all the same. Devices then cannot help.
+            survey = Survey(question)
     first = chunk.calls(SAMPLE)
     monitor.begin(first, shared_among(first))
     began = time.perf_counter()
@@ -70,4 +83,7 @@ def run(chunk: Chunk | Exception, monitor: Monitor, needed: int, stops_overruns:
     is_stateless = change is None and not (changes_arguments or (monitor.watch and monitor.watch.uncomparable))
     seconds = time.perf_counter() - began
     cpu_seconds = time.process_time() - cpu_before
-    return Report(values, change, None, seconds, monitor.uses, is_stateless, cpu_seconds, changes_arguments)
+    if survey and monitor.watch:
+        with paused, contextlib.suppress(Exception):
+            answer = survey.answer(monitor.watch, seconds)
+    return Report(values, change, None, seconds, monitor.uses, is_stateless, cpu_seconds, changes_arguments, answer)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 import math
 from collections import Counter
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from concurrent.futures import Future, InvalidStateError
 from itertools import accumulate, islice
 
@@ -52,9 +52,11 @@ class Attempt(Future[list[Outcome]]):
 
     # These are a hybrid run's.
     check: Check | None = None
+    #: The `Source.premise` of its request.
+    premise: Callable[[], bool | None]
     #: The CPU time of packing.
     cpu_seconds = 0.0
-    #: The result, which is held back until `check` has passed.
+    #: The result, which is held back until `check` has passed and `premise` holds.
     tentative: TentativeResult | None = None
     #: The forecast time of the result, and the time after which local processes no longer wait for it.
     expected_at = math.inf

@@ -105,8 +105,19 @@ def _overlaps(field: Field, others: set[Field]) -> bool:
 class Check:
     """Tracks whether devices have matched the local results for one version of a function's code and globals."""
 
-    def __init__(self, function: Function, code: Hashable, *, is_required: bool) -> None:
+    def __init__(
+        self,
+        function: Function,
+        code: Hashable,
+        *,
+        is_required: bool,
+        premise: Callable[[], bool | None] = lambda: True,
+    ) -> None:
+        """`premise` is the `Source.premise` of the first request."""
         self.function = function
+        self.premise = premise
+        #: Whether devices have got other globals or settings than the local processes have, so that nothing can match.
+        self.is_void = False
         self._code = code
         self.random_fields = function.compared.get(code, set())
         self.samples: list[Sample] = []

@@ -7,7 +7,7 @@ import enum
 import sys
 import threading
 from abc import ABC, abstractmethod
-from collections.abc import Hashable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
 from concurrent.futures import CancelledError, Future
 from typing import TYPE_CHECKING, Any
 
@@ -117,6 +117,13 @@ class Source(ABC):
     def versions(self, request: Request) -> tuple[Hashable, Hashable]:
         """Identifies a request's code, and its globals if those of local processes may differ from them."""
         return identities_of(request.definitions), None
+
+    def premise(self, request: Request) -> Callable[[], bool | None]:  # noqa: ARG002
+        """Returns a function that tells whether local processes have the request's globals and settings.
+
+        It returns None while they have yet to report theirs.
+        """
+        return lambda: True
 
 
 class Task:

@@ -4,12 +4,15 @@ from __future__ import annotations
 
 import multiprocessing.pool
 import os
+from collections import defaultdict
 from pathlib import Path
 from typing import Any
 
 from ..._api._executor import ClusterExecutor, context_of
+from ..._codec._registry import Values
+from ..._packing._calls._pool_processes import PoolProcesses
 from ..._packing._calls._seeds import Seeds
-from ..._packing._calls._start import LOKY, Start, method_of
+from ..._packing._calls._start import FORK, LOKY, Start, method_of
 from ..._packing._files._paths import roots_of
 from ..._running._hybrid._bar import RunBar
 from ..._running._hybrid._options import check_options
@@ -50,6 +53,8 @@ class Replacement:
         #: The sessions of pools that have shut down. Many programs open a pool for each step.
         self.warm: list[str] = []
         self.has_pools = False
+        #: The settings that processes have reported, by their start method. A fork has those of its moment.
+        self._process_settings = defaultdict[str, dict[str, Values]](dict)
         self._sessions = Sessions(fields["session"], self.context.jobs.new_session, is_named="session" in options)
 
     @property
@@ -63,7 +68,11 @@ class Replacement:
     def share(
         self, initializer: tuple[Any, Any], pickler: Any, start: Start, *, sends_globals: bool = False
     ) -> SharedPool:
-        shared = SharedPool(self.context, self.options, self._sessions, initializer, start, sends_globals=sends_globals)
+        expected = {} if start.method == FORK else self._process_settings[start.method]
+        processes = PoolProcesses(self.context.jobs.options.variables, expected, sends_globals=sends_globals)
+        shared = SharedPool(
+            self.context, self.options, self._sessions, initializer, start, processes, sends_globals=sends_globals
+        )
         shared.pickler = pickler
         shared.advisor = self.advisor
         self.has_pools = True

@@ -25,6 +25,7 @@ from ..._packing._calls._chunk import Chunk
 from ..._packing._calls._exact import ExactRequests, PoolState
 from ..._packing._calls._joblib import check_scikit_learn
 from ..._packing._calls._packing import fitting
+from ..._packing._calls._pool_processes import PoolProcesses
 from ..._packing._calls._request import Request
 from ..._packing._calls._start import Start
 from ..._packing._files._sharing import Sharing
@@ -51,6 +52,7 @@ class SharedPool:
     has_reused = False
     advisor: Advisor | None = None
     _batch_options: BatchOptions | None = None
+    _packed_initializer: Packed | None = None
 
     def __init__(
         self,
@@ -59,6 +61,7 @@ class SharedPool:
         sessions: Sessions,
         initializer: Any,
         start: Start,
+        processes: PoolProcesses,
         *,
         sends_globals: bool,
     ) -> None:
@@ -74,7 +77,8 @@ class SharedPool:
         self._sends_globals = sends_globals
         self._generation = next(generations)
         self._sessions = sessions
-        self._processes = OwnProcesses(seeded_origins())
+        self._own_processes = OwnProcesses(seeded_origins())
+        self.processes = processes
         # Forked processes inherit context variables, such as decimal's precision, from the thread that opens the pool.
         self._context = contextvars.copy_context()
         self._restriction_changes = _restrictions.changes()
@@ -104,7 +108,7 @@ class SharedPool:
         sharing = Sharing(self._options["share"], self._options["outputs"], self._initializer[1])
         frozen: Any = None if self._sends_globals else {}
         state = replace(self._block_state, sharing=sharing, generation=self._generation, frozen=frozen)
-        return replace(state, start=self._start, has_one_process=self.queue.processes == 1)
+        return replace(state, start=self._start, processes=self.processes, has_one_process=self.queue.processes == 1)
 
     # The cache
 
@@ -131,7 +135,7 @@ class SharedPool:
         requests = ExactRequests(
             self._jobs.batch_options(replace(self._jobs.options, fields=self._fields)), self._state
         )
-        return Lookup(self._cache, requests, initializer_of(*self._initializer), self._processes)
+        return Lookup(self._cache, requests, initializer_of(*self._initializer), self._own_processes)
 
     def entry(self, function: Function, chunk: Chunk) -> Entry | None:
         """Gives calls their place in the cache, unless that would take a noticeable part of their time."""
@@ -168,14 +172,11 @@ class SharedPool:
         """Devices that check each other must run the same calls."""
         return replace(self._jobs.options, fields=self._fields).is_captured
 
-    @cached_property
-    def _packed_initializer(self) -> Packed | None:
-        if self._initializer[0] is None:
-            return None
-        return packed_initializer(*self._initializer)
-
     def _current_batch_options(self) -> BatchOptions:
         packed = self._packed_initializer
+        if self._initializer[0] is not None and (packed is None or self.processes.is_outdated(packed)):
+            packed = self._packed_initializer = self.processes.packed(partial(packed_initializer, *self._initializer))
+            self._batch_options = None
         session = self._sessions.choose(self.queue, self._initializer[0], packed)
         if self._batch_options is None or self._batch_options.options.fields["session"] != session:
             options = replace(self._jobs.options, fields=self._fields | {"session": session}, initializer=packed)
@@ -183,10 +184,19 @@ class SharedPool:
             self._batch_options = replace(self._jobs.batch_options(options), journal=None)
         return self._batch_options
 
+    def _requests(self) -> ExactRequests:
+        options = self._current_batch_options()
+        settings, is_correction = self.processes.settings()
+        if is_correction:  # The initializer and the caches of calls may hold values that the wrong ones have made.
+            self._state.generation = next(generations)
+        requests = self._context.copy().run(ExactRequests, options, self._state, of_process=settings)
+        self.processes.note_sent(requests.state)
+        return requests
+
     def check_travel(self, calls: Sequence[Call]) -> None:
         """Raises `CannotTravel` for the first call that cannot be packed by itself."""
         with no_fork():
-            requests = self._context.copy().run(ExactRequests, self._current_batch_options(), self._state)
+            requests = self._requests()
             for callee, args, kwargs in calls:
                 requests.packer(callee).call(args, kwargs)
 
@@ -197,7 +207,7 @@ class SharedPool:
         if self._contradiction:
             raise self._contradiction
         with no_fork():
-            requests = self._context.copy().run(ExactRequests, self._current_batch_options(), self._state)
+            requests = self._requests()
             callee, args, kwargs = calls[0]
             packer = requests.packer(callee)
             first = packer.call(args, kwargs)

@@ -97,6 +97,10 @@ class PoolSource(Source):
     def versions(self, request: Request) -> tuple[Hashable, Hashable]:
         return identities_of(request.definitions), request.definitions.key
 
+    def premise(self, request: Request) -> Callable[[], bool | None]:
+        codes = filter(None, (request.definitions, request.batch_options.options.initializer))
+        return partial(self._pool.processes.match, [it.hashes for it in codes], request.state)
+
     def pack(self, tasks: Sequence[Task]) -> Request:
         form = self._form(tasks[0])
         is_batch = form[0]
@@ -138,7 +142,9 @@ class PoolSource(Source):
         if self._pool.pickler and task.sealed is None:
             task.sealed = Sealed(chunk, self._pool.pickler)
         stops_overruns = task.may_stop_early and bool(self._pool.run.slots) and not task.function.stays_local
-        args = task.sealed or chunk, self._monitor(task), needed, stops_overruns
+        may_use_devices = self._pool.run.slots != 0 and not task.function.stays_local
+        question = self._pool.processes.question(task.function) if may_use_devices else None
+        args = task.sealed or chunk, self._monitor(task), needed, stops_overruns, question
         joblib = _chunk_of(task).joblib
         if joblib:
             return joblib_task(joblib, _worker.run, args), (), {}
@@ -158,6 +164,8 @@ class PoolSource(Source):
         elif error is None:
             report = outcome[0] if _chunk_of(task).joblib else outcome
         queue = self._pool.queue
+        if report.answer:
+            self._pool.processes.learn(task.function, report.answer)
         if 0 < len(report.values) < task.calls:
             task = queue.split_local(task, len(report.values))
         task.measured_seconds = report.seconds
