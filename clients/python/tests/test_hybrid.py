@@ -462,6 +462,22 @@ def test_chunk_whose_calls_change_a_shared_argument_runs_whole_on_a_device(state
     assert set(output) == {str([1, 2, 3] * 8)} and sides(messages)[1] > 0
 
 
+@pytest.mark.parametrize("has_devices", [False, True])
+def test_later_call_that_changes_a_shared_argument_reaches_the_rest_of_its_chunk(state, directory, has_devices):
+    state.workers = state.workers if has_devices else []
+    definitions = """
+        def count(seen, number):
+            time.sleep(0 if is_device() else 0.02)
+            if number % 10 == 6:
+                seen.append(number)
+            return sum(seen)
+    """
+    body = "print(multiprocessing.Pool(2).map(__import__('functools').partial(count, []), range(80)))"
+    output, messages = run(directory, body, "--hybrid", definitions=definitions)
+    assert output == [str([(number // 10 * 10 + 6) * (number % 10 >= 6) for number in range(80)])]
+    assert has_devices or "some calls of count() run a second time" in messages
+
+
 def test_changed_argument_does_not_hide_a_changed_global(state, directory):
     definitions = "rows = []\ndef collect(seen, number): seen.append(number); rows.append(number)"
     body = "multiprocessing.Pool(1).map(__import__('functools').partial(collect, []), range(8))"

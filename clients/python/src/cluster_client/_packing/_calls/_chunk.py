@@ -17,6 +17,8 @@ class Chunk(NamedTuple):
     form: str
     #: The callable that joblib has submitted for the calls, which also configures nested uses of joblib.
     joblib: Any = None
+    #: Later items of a divided chunk, which only show the objects that these calls share with them.
+    neighbours: Sequence[Any] = ()
 
     @property
     def is_single(self) -> bool:

@@ -448,6 +448,8 @@ class DeviceSide:
         if wanted:
             self._host.count_ended(task.function, sum(each.calls for each, _ in wanted), DEVICES, error)
         for each, own in wanted:
+            if attempt.tentative.changes_arguments:
+                each.source.note_changed_arguments([each])
             each.deliver(own)
 
     def _leave_to_local_processes(

@@ -328,6 +328,7 @@ class SharedQueue:
             with self.lock:
                 now = self.host.now()
                 task, alarm = self._next_local_task(now)
+                task = task and self._first_in_order(task)
                 attempts = self._take_from_device(task, now) if task else []
             self.host.abandon(attempts)
             if alarm is not None:
@@ -360,6 +361,11 @@ class SharedQueue:
         if first or local.is_full:
             return first, None
         return self._task_from_devices(now)
+
+    def _first_in_order(self, task: Task) -> Task:
+        """Returns an earlier piece of the same chunk instead, if the calls of this one may need its changes."""
+        pieces = task.parent.open_pieces() if task.parent and task.source.keeps_order(task) else ()
+        return next((it for it in pieces if it in self.waiting and it not in self.reserved), task)
 
     def _task_from_devices(self, now: float) -> tuple[Task | None, float | None]:
         """Like `_next_local_task`, for an idle process when devices have all waiting tasks."""

@@ -186,6 +186,13 @@ class HybridRun:
         last_lines = [text.how_to_accept()] if isinstance(text, Acceptable) else []
         self._show_note_once((function.name, kind), note, advise, last_lines)
 
+    def note_repeated_calls(self, function: Function) -> None:
+        note = (
+            f"some calls of {function.name} run a second time, and so does their output. One has changed an object "
+            "that its chunk shares after the chunk was divided. Pass chunksize to keep chunks whole"
+        )
+        self._show_note_once((function.name, "repeated"), note)
+
     def count_saved(self, seconds: float) -> None:
         self._saved_seconds += seconds
 

@@ -65,7 +65,7 @@ def run(
         with paused, contextlib.suppress(Exception):  # The calls must run all the same. Devices then cannot help.
             survey = Survey(question)
     first = chunk.calls(SAMPLE)
-    monitor.begin(first, shared_among(first))
+    monitor.begin(first, shared_among(first, chunk._replace(items=chunk.neighbours).calls()))
     began = time.perf_counter()
     cpu_before = time.process_time()
     try:

@@ -9,6 +9,7 @@ import threading
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
 from concurrent.futures import CancelledError, Future
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from ..._cache._entry import Entry
@@ -113,6 +114,9 @@ class Source(ABC):
     def skip(self, pieces: Sequence[Task]) -> Sequence[Task]:  # noqa: ARG002
         """Drops the pieces after one that has failed and `stops_at_error`. Returns those that had not started."""
         return ()
+
+    def note_changed_arguments(self, tasks: Sequence[Task]) -> None:  # noqa: B027
+        """Is told of tasks that have run in a row and have changed an object that calls share, before they end."""
 
     def versions(self, request: Request) -> tuple[Hashable, Hashable]:
         """Identifies a request's code, and its globals if those of local processes may differ from them."""
@@ -240,6 +244,14 @@ class Task:
             return False
         return parent.open_pieces() != [self] or parent.is_cut_off
 
+    def repeat_from(self, position: int, submit: Callable[[Task], None]) -> None:
+        """Discards the outcomes of a split task's calls from `position` on.
+
+        Once its running pieces have ended, `submit` gets one piece with all those calls.
+        """
+        if split := self._split:
+            split.repeat_from(position, submit)
+
     def open_pieces(self) -> list[Task]:
         """The pieces that have not ended, in order."""
         split = self._split
@@ -321,6 +333,8 @@ class _Split:
         self._open = dict.fromkeys(pieces)
         self._values: list[Any] = [None] * task.calls
         self._errors: dict[int, BaseException] = {}
+        #: The arguments of `Task.repeat_from`.
+        self._repetition: tuple[int, Callable[[Task], None]] | None = None
         for position, (value, error) in known.items():
             self._values[position] = value
             if error is not None:
@@ -336,10 +350,15 @@ class _Split:
                 del self._open[piece]
             self._open[joined] = None
 
+    def repeat_from(self, position: int, submit: Callable[[Task], None]) -> None:
+        with self._lock:
+            if self._repetition is None or position < self._repetition[0]:
+                self._repetition = position, submit
+
     def collect(self, piece: Task, values: Sequence[Any], errors: Errors) -> None:
         skipped: Sequence[Task] = ()
-        if errors and piece.stops_at_error:
-            skipped = piece.source.skip(piece.later_pieces())
+        if self._repetition or (errors and piece.stops_at_error):
+            skipped = piece.source.skip(self._useless_after(piece, has_failed=bool(errors)))
         with self._lock:
             if piece not in self._open:
                 return
@@ -348,8 +367,29 @@ class _Split:
                 self._open.pop(ended, None)
             if self._open:
                 return
+            submit_repetition = self._open_repetition()
+        if submit_repetition:
+            submit_repetition()
+            return
         self._task._split = None
         self._task.complete(self._values, self._errors)
+
+    def _useless_after(self, piece: Task, *, has_failed: bool) -> list[Task]:
+        first = piece.positions[0] if has_failed else self._task.calls
+        if repetition := self._repetition:
+            first = min(first, repetition[0])
+        return [it for it in self.open_pieces() if it.positions[0] > first]
+
+    def _open_repetition(self) -> Callable[[], None] | None:
+        """The calls are not repeated if an earlier one has failed, because the task then ends there."""
+        repetition, self._repetition = self._repetition, None
+        if repetition is None or min(self._errors, default=self._task.calls) < repetition[0]:
+            return None
+        self._errors.clear()
+        piece = self._task._new_piece(range(repetition[0], self._task.calls))
+        piece.lacks_entry = False
+        self._open[piece] = None
+        return partial(repetition[1], piece)
 
     def _store(self, positions: Sequence[int], values: Sequence[Any], errors: Errors) -> None:
         if type(positions) is range and len(positions) == len(values):  # These may be millions of tiny calls.

@@ -85,6 +85,20 @@ class PoolSource(Source):
     def skip(self, pieces: Sequence[Task]) -> Sequence[Task]:
         return self._pool.queue.drop(*pieces, only_waiting=True)
 
+    def note_changed_arguments(self, tasks: Sequence[Task]) -> None:
+        """The rest of the chunk needs that change, which ends with these tasks, and so must run again with them."""
+        parent = tasks[0].parent
+        if parent is None or _chunk_of(parent).joblib:  # joblib's batches differ from run to run.
+            return
+        positions = [position for task in tasks for position in task.positions]
+        if positions != [*range(positions[0], parent.calls)]:
+            parent.repeat_from(positions[0], self._repeat)
+
+    def _repeat(self, piece: Task) -> None:
+        self._pool.run.note_repeated_calls(piece.function)
+        self._pool.queue.add(piece)
+        self._pool.queue.wake_pool()
+
     def _entry(self, task: Task) -> Entry | None:
         with self._entry_lock:
             if task.lacks_entry:
@@ -183,6 +197,8 @@ class PoolSource(Source):
         ended = [task]
         if len(report.values) != task.calls:
             ended += task.followers
+        if report.changes_arguments:
+            self.note_changed_arguments(ended)
         advise = self._adviser(task, report)
         if queue.end_local(
             task, partial(_copy_first, report.values, task.calls), error, with_followers=len(ended) > 1, advise=advise
@@ -210,7 +226,24 @@ def _chunk_of(task: Task) -> Chunk:
 
 def _for_process(tasks: Sequence[Task]) -> Chunk:
     first = _chunk_of(tasks[0])
-    return Chunk(first.function, [*chain.from_iterable(_chunk_of(task).items for task in tasks)], first.form)
+    chunk = Chunk(first.function, [*chain.from_iterable(_chunk_of(task).items for task in tasks)], first.form)
+    parent = tasks[-1].parent
+    if parent is None or first.joblib:
+        return chunk
+    end = tasks[-1].positions[-1] + 1
+    return chunk._replace(neighbours=_sharing_items(chunk, _chunk_of(parent).select(range(end, end + SAMPLE // 2))))
+
+
+def _sharing_items(chunk: Chunk, later: Chunk) -> list[Any]:
+    """Picks a few items of `later` that show all further objects which `chunk` shares with `later`."""
+    calls = chunk.calls(SAMPLE)
+    missing = {*map(id, shared_among(calls, later.calls()))}.difference(map(id, shared_among(calls)))
+    items = []
+    for item, call in zip(later.items, later.calls()):
+        if missing and (found := missing.intersection(map(id, shared_among(calls, [call])))):
+            items.append(item)
+            missing -= found
+    return items
 
 
 def _copy_first(values: list[Any], count: int) -> list[Any]:
