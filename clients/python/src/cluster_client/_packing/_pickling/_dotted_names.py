@@ -8,10 +8,12 @@ import re
 import sys
 import types
 from collections.abc import Mapping
+from functools import cached_property
 from types import FunctionType, ModuleType
 from typing import Any
 
 from . import _definitions, _libraries, _modules, _names
+from ._own_modules import assigned_from_outside
 
 #: Functions that return an object of their library, such as `get_config`.
 GETTER = re.compile(r"\.get\w+$")
@@ -24,6 +26,11 @@ class Names:
         self.namespace = namespace
         # The dotted names that the code's imports and assignments have bound. None hides a global.
         self.aliases: dict[str, str | None] = {}
+
+    @cached_property
+    def overridden(self) -> set[str]:
+        """The globals that the program may assign from outside their module."""
+        return assigned_from_outside(self.namespace)
 
     def note(self, node: ast.AST) -> None:
         """Records the names that a statement binds."""

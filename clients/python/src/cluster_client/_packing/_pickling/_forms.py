@@ -10,13 +10,13 @@ import linecache
 import math
 import re
 from collections.abc import Collection
-from types import BuiltinFunctionType, FunctionType, ModuleType
+from types import BuiltinFunctionType, FunctionType
 from typing import Any, NamedTuple
 
 from ..._common import _steps
 from . import _names, _source
 from ._dotted_names import Names
-from ._own_modules import own_modules
+from ._own_modules import ANY_NAME
 
 #: Each interpreter would start such a generator again, whereas a process continues it from call to call.
 _RANDOM = re.compile(r"seed|random|rng", re.IGNORECASE)
@@ -172,28 +172,7 @@ class _Rewriter(ast.NodeTransformer):
 
     def _may_be_overridden(self, name: str) -> bool:
         """Whether the program may assign a global from outside its module, as in `config.DIGITS = 50`."""
-        namespace = self._names.namespace
-        short_name = str(namespace.get("__name__")).rpartition(".")[2]
-        for _, module in own_modules():
-            aliases = {it for it, value in vars(module).copy().items() if _has_globals(value, namespace)}
-            for node in _source.nodes_in("".join(linecache.getlines(vars(module)["__file__"]))):
-                owner = _owner_assigned_by(node, name)
-                if owner and _names.last_name_of(owner) in (short_name, *aliases):
-                    return True
-        return False
-
-
-def _has_globals(value: object, namespace: object) -> bool:
-    return type(value) is ModuleType and vars(value) is namespace
-
-
-def _owner_assigned_by(node: ast.AST, attribute: str) -> ast.expr | None:
-    match node:
-        case ast.Attribute(value=owner, attr=name, ctx=ast.Store()) if name == attribute:
-            return owner
-        case ast.Call(func=ast.Name(id="setattr"), args=[owner, *_]):
-            return owner
-    return None
+        return not self._names.overridden.isdisjoint((name, ANY_NAME))
 
 
 def _publishable(code: str, values: ast.AST) -> str:
