@@ -3,15 +3,14 @@
 //! A running closure cannot be inspected, so this reads the program's own file, and goes by names. It takes each line
 //! that is not indented for the start of a top-level statement.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Parts of the names of functions and classes that make a generator from a seed, in lower case.
 const MAKERS: &str =
     "seed rng lcg pcg mulberry splitmix xoshiro xoroshiro xorshift mersenne mt19937 sfc32 alea";
 /// The beginnings of the names of their methods that draw.
 const DRAWS: &str = "rand next int uint float double real quick uniform normal";
-/// These bound the time for a hostile program: the generators whose uses are examined, and the text after each use.
-const MAX_CANDIDATES: usize = 16;
+/// The text that is examined after each use of a variable, which keeps the time linear for a hostile program.
 const MAX_USE_BYTES: usize = 200;
 
 /// A top-level statement.
@@ -20,6 +19,14 @@ struct Statement<'c> {
     /// The name that it declares, and the text after that name.
     name: &'c str,
     rest: &'c str,
+}
+
+/// The ways in which the code of shards uses a variable.
+#[derive(Default)]
+struct Uses {
+    draws: bool,
+    advances: bool,
+    seeds: bool,
 }
 
 /// Returns the reason to refuse a module that runs in several shards, with the remedy.
@@ -36,17 +43,25 @@ fn in_module(code: &str) -> Option<String> {
     let lines = code.lines().filter(|it| !is_comment(it.trim_start()));
     let code = Vec::from_iter(lines).join("\n");
     let statements = statements(&code);
-    let in_shards = code_of_shards(&statements);
-    let is_repeating = |it: &&Statement| {
-        let uses = Vec::from_iter(in_shards.iter().flat_map(|code| uses_of(it.name, code)));
+    let candidates = Vec::from_iter(statements.iter().filter(|it| it.may_be_generator()));
+    let mut uses = BTreeMap::from_iter(candidates.iter().map(|it| (it.name, Uses::default())));
+    for (name, after) in code_of_shards(&statements).into_iter().flat_map(uses_in) {
+        if let Some(found) = uses.get_mut(name) {
+            let after = &after[..after.floor_char_boundary(MAX_USE_BYTES)];
+            let rest = after.split([';', '\n']).next()?.trim_start();
+            found.draws |= draws(name, rest) && !rest.starts_with(':');
+            found.advances |= advances(name, rest);
+            found.seeds |= seeds(name, rest);
+        }
+    }
+    let found = candidates.into_iter().find(|it| {
+        let uses = &uses[it.name];
         let is_drawn = match it.value().is_some_and(is_literal) {
-            true => uses.iter().any(|after| advances(it.name, after)),
-            false => uses.iter().any(|after| draws(it.name, after)),
+            true => uses.advances,
+            false => uses.draws,
         };
-        is_drawn && !uses.iter().any(|after| seeds(it.name, after))
-    };
-    let candidates = statements.iter().filter(|it| it.may_be_generator());
-    let found = candidates.take(MAX_CANDIDATES).find(is_repeating);
+        is_drawn && !uses.seeds
+    });
     found.map(|it| it.name.to_owned())
 }
 
@@ -74,8 +89,7 @@ impl<'c> Statement<'c> {
             "class ",
         ];
         let named = keywords.iter().find_map(|it| declaration.strip_prefix(it));
-        let named = named.unwrap_or_default();
-        let (name, rest) = named.split_at(named.find(|it| !is_in_name(it)).unwrap_or(named.len()));
+        let (name, rest) = split_name(named.unwrap_or_default());
         Self { text, name, rest }
     }
 
@@ -120,20 +134,21 @@ fn code_of_shards<'c>(statements: &[Statement<'c>]) -> Vec<&'c str> {
     found
 }
 
-/// Yields the rest of the statement after each use of a variable. Code with a parameter of that name has none.
-fn uses_of<'c>(name: &'c str, code: &'c str) -> impl Iterator<Item = &'c str> {
+/// Yields each name that is neither a property nor a parameter of the code, with all text after it.
+fn uses_in(code: &str) -> impl Iterator<Item = (&str, &str)> {
     let first = code.split("=>").next().unwrap_or_default();
     let parameters = first.split(')').next().unwrap_or_default();
-    let is_shadowed = parameters.split(|it| !is_in_name(it)).any(|it| it == name);
-    let uses = code.match_indices(name).filter(move |_| !is_shadowed);
-    uses.filter_map(move |(at, _)| {
-        let (before, after) = (&code[..at], &code[at + name.len()..]);
-        let is_word =
-            !before.ends_with(|it| it == '.' || is_in_name(it)) && !after.starts_with(is_in_name);
-        let after = &after[..after.floor_char_boundary(MAX_USE_BYTES)];
-        let rest = after.split([';', '\n']).next()?.trim_start();
-        (is_word && !rest.starts_with(':')).then_some(rest)
-    })
+    let parameters = BTreeSet::from_iter(parameters.split(|it| !is_in_name(it)));
+    let starts = code.match_indices(is_in_name).map(|(at, _)| at);
+    starts
+        .filter(|at| !code[..*at].ends_with(|it| it == '.' || is_in_name(it)))
+        .map(|at| split_name(&code[at..]))
+        .filter(move |(name, _)| !parameters.contains(name))
+}
+
+/// Splits text after the name with which it begins.
+fn split_name(text: &str) -> (&str, &str) {
+    text.split_at(text.find(|it| !is_in_name(it)).unwrap_or(text.len()))
 }
 
 /// Whether a value is a call such as `mulberry32(42)` or `new MersenneTwister(SEED)`, with a seed that is no call.
@@ -229,6 +244,12 @@ mod tests {
         ] {
             assert_eq!(found(top, body).as_deref(), Some(variable), "{top}");
         }
+    }
+
+    #[test]
+    fn generator_is_found_after_any_number_of_others() {
+        let top = String::from_iter((0..5000).map(|n| format!("const r{n} = mulberry32({n});\n")));
+        assert_eq!(found(&top, "return r4999();").as_deref(), Some("r4999"));
     }
 
     #[test]
