@@ -347,6 +347,10 @@ test('a shard records the paths, directories and variables that it lacks', async
     (await doubtsOf(body))();
     assert.deepEqual(misses, expected, body);
   }
+  const cache = 'import os\ndef fill(path):\n  if not os.path.exists(path): open(path, "w").close()';
+  const files = { ':wheels/libraries.whl': wheel({ 'caching.py': cache, 'PIL.py': cache }) };
+  (await doubtsOf('caching.fill("a"); PIL.fill("b"); os.remove("a"); os.remove("b")', { top: 'import caching, PIL', files }))();
+  assert.deepEqual(misses, ['paths ./a']);
   const cached = await doubtsOf('return FACTOR', { top: 'FACTOR = os.getenv("SCALE", "1")' });
   for (const item of [1, 2]) assert.deepEqual([cached(item), misses], ['', ['variables SCALE']]);
 });

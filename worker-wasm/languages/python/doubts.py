@@ -13,6 +13,8 @@ _MAPPING_MODULES = ('os', 'collections.abc', '_collections_abc')
 #: These examine paths on behalf of their callers.
 _PATH_MODULES = ('genericpath', 'glob', 'os', 'pathlib')
 _IMPORT_MODULES = ('importlib', '_frozen_importlib_external', 'pkgutil')
+#: These examine a path that they are about to write, and write the same whatever they find.
+_WRITING_PACKAGES = frozenset((*sys.stdlib_module_names, 'PIL', '_cluster', '_pyodide', 'pyodide'))
 #: The home directory that stands for the submitter's, and Pyodide's own.
 _HOME, _OWN_HOME = '/~', '/home/pyodide'
 
@@ -66,7 +68,9 @@ def _caller() -> int:
     while frame:
         package = str(frame.f_globals.get('__name__')).partition('.')[0]
         if package not in _PATH_MODULES:
-            return 2 if package in _IMPORT_MODULES else 0 if is_own_namespace(frame.f_globals) else 1
+            if package in _IMPORT_MODULES:
+                return 2
+            return 1 if package in _WRITING_PACKAGES and not is_own_namespace(frame.f_globals) else 0
         frame = frame.f_back
     return 1
 

@@ -8,7 +8,8 @@ const CLIENT_FILE = '.cluster-client.json';
 const NO_SUCH_FILE = 44;
 /** `O_EXCL` and `O_TRUNC`. */
 const REPLACING_FLAGS = 0o1200;
-const Caller = Object.freeze({ PROGRAM: 0, LIBRARY: 1, IMPORT: 2 });
+/** `PROGRAM` includes its libraries, which may load a file if it exists, and otherwise compute and save it. */
+const Caller = Object.freeze({ PROGRAM: 0, WRITER: 1, IMPORT: 2 });
 /** The interpreter's files, those of items without names, and the job files for which the runtime itself looks. */
 const DEVICE_PATH = /^\/(?:lib\/|proc\/|dev\/|\.parked\/|items(?!\/named\/.)|home\/pyodide\/job\.py$|.*\/this\.program$|data\/(?:\.cluster\/|.*\.py$))/;
 
@@ -50,7 +51,6 @@ class Verdict {
       try {
         return lookupPath.call(FS, path, options);
       } catch (error) {
-        // Libraries examine the paths that they are about to write, and do the same whatever they find.
         if (!missOpened && isMissing(error)) this.miss(path, () => this.caller() === Caller.PROGRAM);
         throw error;
       }
