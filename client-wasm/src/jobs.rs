@@ -37,6 +37,8 @@ pub struct Row {
     pub raised: u64,
     /// Finished shards whose results a cancellation would discard.
     pub shards_at_stake: u64,
+    /// Whether each result is kept, so that a retry can continue the job after a cancellation.
+    pub keeps_results: bool,
     pub devices: Option<u64>,
     pub age_ms: u64,
     pub unchanged_ms: u64,
@@ -77,11 +79,15 @@ impl Action {
     /// Describes the loss that the user must confirm; `None` if the action loses nothing.
     pub fn warning(self, rows: &[Row]) -> Option<String> {
         match (self, rows.iter().map(|it| it.shards_at_stake).sum()) {
+            (Self::Cancel, _) if rows.iter().all(|it| it.keeps_results) => {
+                Some("Finished results are kept, and a job's page can run the rest later.".into())
+            }
             (Self::Cancel, 0) => Some("A cancelled job cannot be resumed.".into()),
             (Self::Cancel, done) => Some(format!(
                 "A cancelled job cannot be resumed. {} will give no result.",
                 counted(done, "finished shard")
             )),
+            (Self::Delete, _) if rows.len() == 1 => Some("Its results are deleted as well.".into()),
             (Self::Delete, _) => Some("Their results are deleted as well.".into()),
             (Self::Pause | Self::Resume | Self::Retry, _) => None,
         }
@@ -179,9 +185,10 @@ fn job_row(job: &JobState, now: UnixMillis) -> Row {
         Action::Delete => is_over,
     };
     let [created, updated] = [job.created_at, job.updated_at].map(|it| it.map_or(now, |it| it.0));
-    let reducer = task
-        .and_then(|it| it.reducer.as_ref())
-        .map_or_default(reducer);
+    let reducer_view = task.and_then(|it| it.reducer.as_ref());
+    let keeps_results =
+        reducer_view.is_some_and(|it| it.name == "collect") && job.session_id.is_none();
+    let reducer = reducer_view.map_or_default(reducer);
     Row {
         path: format!("api/jobs/{id}"),
         route: Route::Job(id),
@@ -205,6 +212,7 @@ fn job_row(job: &JobState, now: UnixMillis) -> Row {
             || job.doubt.is_some()
             || condition.outcome == Some(JobOutcome::Error),
         shards_at_stake: if has_items { 0 } else { completed },
+        keeps_results,
         devices: job.workers,
         actions: Action::ALL.into_iter().filter(applies).collect(),
         ..timed(created, updated, !is_over, now)

@@ -78,8 +78,15 @@ pub(crate) fn JobActions() -> impl IntoView {
             .then(|| "Copied".to_owned())
             .or_else(|| copied.get())
     });
-    let retry_label =
-        store.select(|state| Some(format!("Retry failed {}s", state.job.as_ref()?.unit())));
+    let retry_label = store.select(|state| {
+        let job = state.job.as_ref()?;
+        let action = match (job.can_continue(), job.failures()) {
+            (false, _) => "Retry failed",
+            (true, 0) => "Run remaining",
+            (true, _) => "Retry failed and remaining",
+        };
+        Some(format!("{action} {}s", job.unit()))
+    });
     let label = |label: &'static str| text(move || Some(label.to_owned()));
     let buttons: Vec<AnyView> = [
         ("pause", label("Pause"), Action::Job(JobAction::Pause)),

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use http_api::throughput::{Estimate, PARTS, Throughput};
 use http_api::{
-    ControlState, JobCondition, JobState, JobStatus, Members, ReducedResult, ResultLine, RunJsTask,
-    ShardCounts, TaskView, WaitReason, unit_name,
+    ControlState, JobCondition, JobOutcome, JobState, JobStatus, Members, ReducedResult,
+    ResultLine, RunJsTask, ShardCounts, TaskView, WaitReason, unit_name,
 };
 use shared::ids::JobId;
 use shared::job::OnShardError;
@@ -61,7 +61,7 @@ pub enum JobAction {
     Resume,
     /// Cancel the job.
     Cancel,
-    /// Run the failed shards again.
+    /// Run the failed shards again, and any that a cancellation has cut off.
     Retry,
 }
 
@@ -232,6 +232,11 @@ impl FollowedJob {
             .task()
             .is_some_and(|it| it.on_shard_error == Some(OnShardError::Skip));
         self.has_ended_early() || (self.is_partial() && (skips || !self.keeps_results()))
+    }
+
+    /// Whether the job was cancelled, and a retry would run its failed and unfinished shards.
+    pub fn can_continue(&self) -> bool {
+        self.condition().outcome == Some(JobOutcome::Cancelled) && self.keeps_results()
     }
 
     fn has_ended_early(&self) -> bool {
@@ -434,14 +439,14 @@ impl FollowedJob {
         }
     }
 
-    /// Returns the available actions: pause or resume, and stop; once it is done, retry if shards have failed.
+    /// Returns the available actions: pause or resume, and stop; once it has ended, retry if results are missing.
     pub fn actions(&self) -> Vec<JobAction> {
         let Some(state) = &self.state else {
             return Vec::new();
         };
         if self.is_over() {
             let has_failures = self.failures() > 0 && !self.is_calls() && !self.has_ended_early();
-            return has_failures
+            return (has_failures || self.can_continue())
                 .then_some(JobAction::Retry)
                 .into_iter()
                 .collect();

@@ -60,7 +60,7 @@ pub(crate) enum Command {
     /// Explain where the time of a job or script run went, and what to change
     #[command(after_help = "Example: cluster report 0b1e7c52")]
     Report(report::ReportArgs),
-    /// Retry the failed items or shards of a job
+    /// Retry the failed items or shards of a job, or the rest of a cancelled map
     #[command(after_help = "Example: cluster retry 0b1e7c52")]
     Retry(JobArgs),
     /// Bundle a JavaScript or TypeScript project for another client, and print its code and files as JSON

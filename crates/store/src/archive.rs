@@ -9,7 +9,8 @@ pub trait ArchiveStore {
     /// Deletes a job that has ended, and frees its quota in the database.
     fn remove_job(&self, job: JobId) -> StoreFuture<JobRemoval>;
 
-    /// Reopens a finished job so that its failed shards run again, as if they had never been tried.
+    /// Reopens a finished job so that its failed shards run again, as if they had never been tried. If the job
+    /// [can continue](StoredJob::can_continue), its unfinished shards run too.
     fn reopen_job(&self, job: JobId) -> StoreFuture<Reopening>;
 }
 

@@ -32,6 +32,7 @@ macro_rules! with_contract {
                 misses_outlast_a_retry_and_a_reuse_but_a_verdict_does_not,
                 result_rows_are_paged_by_shard_without_duplicates,
                 result_rows_are_paged_in_arrival_order,
+                cancelled_job_is_reopened_with_its_successful_rows,
                 out_of_order_delta_is_rejected,
                 delta_for_unknown_or_ended_job_is_rejected,
                 every_outcome_round_trips_and_ends_the_job,

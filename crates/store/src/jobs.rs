@@ -140,6 +140,13 @@ impl StoredJob {
             .hit(self.progress.reducer_state.as_ref()?)
     }
 
+    /// Returns whether a retry also runs the shards that a cancellation has cut off. Only a job's rows tell which those
+    /// are, and nobody waits for cancelled function calls.
+    pub fn can_continue(&self) -> bool {
+        let keeps_rows = self.spec.reducer().is_some_and(|it| it.keeps_rows());
+        self.outcome == Some(Outcome::Cancelled) && keeps_rows && !self.spec.is_calls()
+    }
+
     /// Returns whether a search has a hit; `None` for any other job.
     pub fn has_hit(&self) -> Option<bool> {
         let is_search = self.spec.reducer()?.is_search();

@@ -14,7 +14,7 @@ pub(super) const FAILED: i16 = 3;
 const CANCELLED_WITHOUT_ROWS: i16 = 4;
 /// The job counts as deleted, and its remaining rows are being swept.
 pub(super) const REMOVED: i16 = 5;
-const CANCELLED: i16 = 6;
+pub(super) const CANCELLED: i16 = 6;
 const ABANDONED: i16 = 7;
 /// The job failed, but keeps its result rows.
 const FAILURE_LIMIT: i16 = 8;

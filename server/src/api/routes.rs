@@ -216,7 +216,7 @@ fn jobs_and_results() -> Vec<Route> {
         ),
         at("/api/jobs/{job}/retry").post(
             jobs::retry,
-            Operation::submit("Retries the failed items or shards of a finished job")
+            Operation::submit("Retries the failed items or shards of a job, or the rest of a cancelled map")
                 .gives::<JobCreated>(200)
                 .error(404, UNKNOWN_JOB)
                 .error(409, "the job has not ended, nothing failed, or its results are rejected")

@@ -1,7 +1,7 @@
 //! Tests of the `onShardError` policies for shards that fail on every worker.
 
 use serde_json::{Value, json};
-use shared::wire::{ResultStatus, ShardResult};
+use shared::wire::{ResultBatch, ResultRow, ResultStatus, ShardResult, ToServer};
 
 use crate::support::{Client, TestServer, Worker, returned};
 
@@ -92,6 +92,58 @@ async fn collect_reducer_omits_skipped_shards() {
     let values: Vec<_> = rows.iter().map(|it| &it["returnValue"]["n"]).collect();
     assert_eq!(json!(values), json!([0, 1, 2, 4, 5, 6, 8, 9]));
     assert_eq!(state["result"]["skippedShards"], json!([3, 7]));
+}
+
+#[tokio::test]
+async fn retry_of_a_cancelled_job_runs_its_failed_and_unfinished_shards() {
+    let server = TestServer::start().await;
+    let client = &server.client;
+    let order = async |id: &str, order: &str| {
+        let path = format!("/api/jobs/{id}/{order}");
+        client.post(&path, &json!({})).await.status
+    };
+    let body = job(&json!({"type": "count"}), "fold");
+    let counting = client.submit("/api/jobs/run-js", &body).await;
+    order(&counting, "cancel").await;
+    assert_eq!(order(&counting, "retry").await, 409);
+
+    let body = job(&json!({"type": "collect"}), "fold");
+    let id = client.submit("/api/jobs/run-js", &body).await;
+    let mut worker = server.worker().await;
+    // Shard 2 fails, and shard 8 never ends.
+    while client.job(&id).await["task"]["shards"]["completed"] != 9 {
+        let assigned = worker.assigned().await;
+        let attempts = (0..).zip(assigned.shards());
+        let rows = attempts.filter_map(|(index, (_, shard))| {
+            let result = match shard {
+                2 => ShardResult::failed(ResultStatus::Threw, 1, "boom".into()),
+                8 => return None,
+                _ => returned("{\"n\":-1}"),
+            };
+            Some(ResultRow { index, result })
+        });
+        let (nonce, rows) = (assigned.leaf.nonce, Vec::from_iter(rows));
+        let count = u32::try_from(rows.len()).unwrap();
+        if count > 0 {
+            let results = ToServer::Results(vec![ResultBatch { nonce, rows }]);
+            worker.send_message(&results).await;
+            worker.all_disposed(count).await;
+        }
+    }
+    order(&id, "pause").await;
+    order(&id, "cancel").await;
+
+    let server = TestServer::on(server.stop().await, &[]).await;
+    let (client, retry) = (&server.client, format!("/api/jobs/{id}/retry"));
+    assert_eq!(client.post(&retry, &json!({})).await.status, 200);
+    let state = run(&mut server.worker().await, client, &id).await;
+    let rows = state["result"]["aggregate"].as_array().unwrap();
+    let values = Vec::from_iter(rows.iter().map(|it| &it["returnValue"]["n"]));
+    assert_eq!(json!(values), json!([-1, -1, 2, -1, -1, -1, -1, -1, 8, -1]));
+    assert_eq!(
+        state["task"]["shards"],
+        json!({"total": 10, "completed": 10, "failed": 0})
+    );
 }
 
 #[tokio::test]

@@ -14,7 +14,7 @@ pub(super) fn run(args: &JobArgs) -> Result<(), Failure> {
         output::err(&format!("Note: {}", output::one_line(&note)));
     }
     output::err(&format!(
-        "Job {job} is retrying its failed items; `cluster results {job}` fetches its results"
+        "Job {job} is retrying the items that have no result; `cluster results {job}` fetches its results"
     ));
     Ok(())
 }

@@ -330,6 +330,38 @@ pub(crate) async fn result_rows_are_paged_in_arrival_order(location: &dyn StoreL
     assert_eq!(unknown, Err(StoreError::UnknownJob));
 }
 
+pub(crate) async fn cancelled_job_is_reopened_with_its_successful_rows(
+    location: &dyn StoreLocation,
+) {
+    let (store, id) = (location.open(), job_id(1));
+    let job = NewJob {
+        high_water: 8,
+        ..collecting_job(1, 20)
+    };
+    store.insert_job(job).await.unwrap();
+    let row = |shard| match shard {
+        1 => ShardResult::failed(ResultStatus::Threw, 1, "no".into()),
+        _ => result("1"),
+    };
+    // Shard 3 was skipped, and shard 4 was still running.
+    let cancel = Delta {
+        completed: RangeSetBlaze::from_iter([0..=3, 5..=6]),
+        rows: [0, 1, 2, 5, 6].map(|it| (ShardIndex(it), row(it))).into(),
+        skipped: RangeSetBlaze::from_iter([3]),
+        failed_shards: 2,
+        high_water: 8,
+        end: Some(JobEnd::Cancelled),
+        ..delta(id, 1, 0..=0)
+    };
+    persist(&*store, cancel).await.unwrap();
+    let Reopening::Reopened(reopened) = store.reopen_job(id).await.unwrap() else {
+        panic!("shards are left");
+    };
+    assert_eq!(reopened.completed, RangeSetBlaze::from_iter([0, 2, 5, 6]));
+    let progress = reopened.stored.progress;
+    assert_eq!((progress.completed, progress.failed_shards), (4, 0));
+}
+
 pub(crate) async fn out_of_order_delta_is_rejected(location: &dyn StoreLocation) {
     let store = location.open();
     store.insert_job(sharded_job(1)).await.unwrap();

@@ -56,10 +56,14 @@ fn reopen(context: &mut WriteContext<'_>, id: JobId) -> Result<Reopening, Postgr
     if let Some(refusal) = jobs::refusal_to_reopen(connection, id)? {
         return Ok(refusal);
     }
-    let failed = failed_shards(connection, id)?;
-    let Some(stored) = job(connection, id)?.filter(|_| !failed.is_empty()) else {
-        return Ok(Reopening::NothingFailed);
+    let Some(stored) = job(connection, id)? else {
+        return Ok(Reopening::Unknown);
     };
+    let failed = failed_shards(connection, id)?;
+    let to_retry = jobs::shards_to_retry(connection, &stored, &failed)?;
+    if to_retry.is_empty() {
+        return Ok(Reopening::NothingFailed);
+    }
     if !blob_refs::all_exist(connection, &stored.spec)? {
         return Ok(Reopening::DataGone);
     }
@@ -77,10 +81,10 @@ fn reopen(context: &mut WriteContext<'_>, id: JobId) -> Result<Reopening, Postgr
     connection.execute(sql, &[&key])?;
     let sql = "UPDATE job_states SET outcome = NULL, ended_ms = NULL, updated_ms = $2, failed_shards = 0, \
                skipped = '{}', completed = completed - $3, free = $4::text::int8multirange, \
-               changed = pg_current_xact_id() WHERE job = $1";
+               paused = false, changed = pg_current_xact_id() WHERE job = $1";
     let count = i64::try_from(failed.len()).unwrap_or(i64::MAX);
     let now = number(context.now.0);
-    connection.execute(sql, &[&key, &now, &count, &failed_text])?;
+    connection.execute(sql, &[&key, &now, &count, &ranges::to_text(&to_retry)])?;
     Findings::update(connection, id, Findings::reopen)?;
     let reopened = unfinished_job(connection, context.node, id)?;
     Ok(reopened.map_or(Reopening::Unknown, |job| Reopening::Reopened(Box::new(job))))

@@ -42,13 +42,13 @@ impl ArchiveStore for SqliteStore {
     fn reopen_job(&self, id: JobId) -> StoreFuture<Reopening> {
         // A reader scans for them, because there may be millions of rows. That is safe, as an ended job does not
         // change.
-        let failed = self.read(move |connection| failed_shards(connection, id));
+        let scan = self.read(move |connection| scan(connection, id));
         let (writes, clock) = (self.writes.clone(), self.clock);
         Box::pin(async move {
-            let failed = failed.await?;
+            let scan = scan.await?;
             let now = clock.wall().0;
             let reopened: StoreFuture<Reopening> =
-                writes.write(move |context| reopen(context.transaction, id, &failed, now));
+                writes.write(move |context| reopen(context.transaction, id, &scan, now));
             reopened.await
         })
     }
@@ -87,18 +87,50 @@ pub(super) fn failed_shards(
     Ok(kept | skipped(connection, job)?)
 }
 
+/// The shards of a job that a retry concerns.
+#[derive(Default)]
+struct Scan {
+    /// The job's last delta before the scan.
+    seq: u64,
+    failed: RangeSetBlaze<u64>,
+    to_retry: RangeSetBlaze<u64>,
+}
+
+fn scan(connection: &Connection, id: JobId) -> rusqlite::Result<Scan> {
+    let Some(stored) = job(connection, id)? else {
+        return Ok(Scan::default());
+    };
+    let failed = failed_shards(connection, id)?;
+    Ok(Scan {
+        seq: stored.progress.seq,
+        to_retry: jobs::shards_to_retry(&mut Db(connection), &stored, &failed)?,
+        failed,
+    })
+}
+
 fn reopen(
     transaction: &Transaction<'_>,
     id: JobId,
-    failed: &RangeSetBlaze<u64>,
+    Scan {
+        seq,
+        failed,
+        to_retry,
+    }: &Scan,
     now: u64,
 ) -> rusqlite::Result<Reopening> {
     if let Some(refusal) = jobs::refusal_to_reopen(&mut Db(transaction), id)? {
         return Ok(refusal);
     }
-    let Some(stored) = job(transaction, id)?.filter(|_| !failed.is_empty()) else {
-        return Ok(Reopening::NothingFailed);
+    let Some(stored) = job(transaction, id)? else {
+        return Ok(Reopening::Unknown);
     };
+    // The job has run since the scan.
+    if stored.progress.seq != *seq {
+        return Ok(Reopening::Unfinished);
+    }
+    if to_retry.is_empty() {
+        return Ok(Reopening::NothingFailed);
+    }
     if !blob_refs::all_exist(&mut Db(transaction), &stored.spec)? {
         return Ok(Reopening::DataGone);
     }
@@ -114,7 +146,7 @@ fn reopen(
         .prepare_cached("DELETE FROM job_skipped WHERE job = ?1")?
         .execute((id.as_bytes(),))?;
     let sql = "UPDATE job_states SET outcome = NULL, ended_ms = NULL, updated_ms = ?2, failed_shards = 0, \
-               completed = completed - ?3 WHERE job = ?1";
+               paused = 0, completed = completed - ?3 WHERE job = ?1";
     let count = u64::try_from(failed.len()).unwrap_or(u64::MAX);
     transaction
         .prepare_cached(sql)?
@@ -131,7 +163,7 @@ fn reopen(
         .hit()
         .unwrap_or(stored.spec.plan().total_shards() - 1);
     let all = RangeSetBlaze::from_iter([0..=last]);
-    let completed = all - failed;
+    let completed = all - to_retry;
     if !completed.is_empty() {
         let encoded = ranges::encode(&completed);
         insert_completed(transaction, id, stored.progress.seq, &encoded)?;

@@ -9,8 +9,9 @@ use shared::time::UnixMillis;
 use super::{blob_refs, idempotency, programs, receipts};
 use crate::archive::Reopening;
 use crate::findings::Findings;
-use crate::jobs::{EndedJob, EndedJobs, NewJob, Progress, StoredJob};
-use crate::outcomes::{self, REDUCED, REMOVED};
+use crate::jobs::{EndedJob, EndedJobs, NewJob, Outcome, Progress, StoredJob};
+use crate::outcomes::{self, CANCELLED, REDUCED, REMOVED};
+use crate::ranges::between;
 use crate::records::{decode_spec, decode_state};
 use crate::sql::{Row, Sql, SqlResult};
 use crate::viewer::Ownership;
@@ -61,9 +62,32 @@ pub(crate) fn refusal_to_reopen(db: &mut dyn Sql, job: JobId) -> SqlResult<Optio
     Ok(match outcome {
         None => Some(Reopening::Unknown),
         Some(None) => Some(Reopening::Unfinished),
-        Some(Some(REDUCED)) => None,
+        Some(Some(REDUCED | CANCELLED)) => None,
         Some(Some(_)) => Some(Reopening::NothingFailed),
     })
+}
+
+/// Returns the shards that a retry runs: the `failed` ones, and those that a cancellation has cut off.
+pub(crate) fn shards_to_retry(
+    db: &mut dyn Sql,
+    stored: &StoredJob,
+    failed: &RangeSetBlaze<u64>,
+) -> SqlResult<RangeSetBlaze<u64>> {
+    if stored.outcome == Some(Outcome::Reduced) {
+        return Ok(failed.clone());
+    }
+    if !stored.can_continue() {
+        return Ok(RangeSetBlaze::new());
+    }
+    // Consecutive shards have the same distance from their rank, so this returns ranges instead of millions of rows.
+    let sql = "SELECT min(shard) AS first, max(shard) AS last FROM \
+               (SELECT shard, shard - row_number() OVER (ORDER BY shard) AS run FROM job_rows WHERE job = $1) ranked \
+               GROUP BY run";
+    let with_rows = db.all(sql, &[stored.job.as_bytes()], |row| {
+        Ok(row.get::<u64>("first")?..=row.get::<u64>("last")?)
+    })?;
+    let all = between(0, stored.spec.plan().total_shards());
+    Ok((all - RangeSetBlaze::from_iter(with_rows)) | failed)
 }
 
 /// Returns the SQL that counts the ended jobs by outcome. `states` is the table name `job_states`, optionally followed

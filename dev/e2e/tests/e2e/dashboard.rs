@@ -186,7 +186,7 @@ async fn job_list_searches_stops_and_deletes_jobs() -> Result<()> {
     shows(&page, "#jobs tbody .state", "cancelled").await?;
     page.click("#jobs tbody [type=checkbox]").await?;
     page.click("#delete-chosen").await?;
-    shows(&page, "dialog", "Their results are deleted").await?;
+    shows(&page, "dialog", "Its results are deleted").await?;
     page.click("dialog [value=no]").await?;
     page.click("#delete-chosen").await?;
     page.click("dialog [value=yes]").await?;

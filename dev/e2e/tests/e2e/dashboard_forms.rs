@@ -179,7 +179,7 @@ async fn results_that_lack_items_say_so_and_a_double_click_cancels_nothing() -> 
 
     let sum = json!({"code": "return {x: NaN}", "reducer": {"type": "sum", "fields": ["*"]}});
     visit(&page, &format!("jobs/{}", map(&cluster, sum)?)).await?;
-    let advice = "NaN to null. Correct the program, or \"Fields to add\"";
+    let advice = "Correct the program, or \"Fields to add\"";
     shows(&page, "#job-panel", advice).await?;
 
     let code = "if (item.x > 1) await new Promise(() => {}); return {name: 'Ay\u{15f}e'}";
@@ -206,6 +206,11 @@ async fn results_that_lack_items_say_so_and_a_double_click_cancels_nothing() -> 
     page.click("#copy").await?;
     shows(&page, "#copy", "Copied").await?;
     assert_eq!(page.evaluate(left).await?, before);
+    shows(&page, "#retry", "Run remaining items").await?;
+    page.click("#retry").await?;
+    page.wait_until("document.querySelector('#stop').checkVisibility()")
+        .await?;
+    cluster.api().cancel(&job)?;
 
     let code = "if (index === 1) throw new Error('no'); return index / (index % 2)";
     let request = json!({

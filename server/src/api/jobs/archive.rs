@@ -1,5 +1,7 @@
 //! Routes that delete and retry jobs.
 
+use std::time::Duration;
+
 use axum::Json;
 use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, State};
@@ -15,6 +17,10 @@ use crate::api::run_to_completion;
 use crate::app::App;
 use crate::dispatch::{ReadyJob, job_status};
 use crate::http::problem::ApiError;
+
+/// The time that other nodes get to notice a cancellation, which they normally do within a second. One that missed it
+/// would go on with shards that a retry has freed.
+const NODES_NOTICE: Duration = Duration::from_secs(3);
 
 /// `DELETE /api/jobs/<id>`
 pub(crate) async fn remove(
@@ -62,6 +68,9 @@ pub(crate) async fn retry(
             "The job's results are in doubt, and a retry would lack the same; follow its `doubt`, and submit it again.",
         ));
     }
+    if stored.can_continue() && app.store.may_be_shared() {
+        tokio::time::sleep(NODES_NOTICE).await;
+    }
     let claim = app.client_keys.claim_to_submit(stored.owner.clone());
     let permit = app.dispatch.for_key(claim).reserve(&stored.spec).await?;
     run_to_completion(async move {
@@ -81,7 +90,7 @@ pub(crate) async fn retry(
                 if matches!(stored.outcome, Some(store::Outcome::Cancelled)) =>
             {
                 return Err(ApiError::Conflict(
-                    "A cancelled job cannot be retried; submit it again.",
+                    "A cancelled job can be retried only if it keeps each result, as a map does; submit this one again.",
                 ));
             }
             Reopening::NothingFailed => {

@@ -42,6 +42,8 @@ pub(super) struct Route {
 pub(super) struct Known {
     /// A sharded job that has ended.
     job: String,
+    /// A cancelled job that keeps no results, so that a retry is refused and changes nothing for the next request.
+    counting_job: String,
     invite: String,
     code: String,
     phrase: String,
@@ -50,17 +52,21 @@ pub(super) struct Known {
 impl Known {
     pub(super) async fn of(server: &Process) -> Self {
         let client = &server.client;
-        let sharded = json!({
-            "code": "return 1", "executionModel": "sharded", "allowDowngrade": false,
-            "shardConfig": {"totalUnits": 4, "unitsPerShard": 1}, "reducer": {"type": "collect"},
-        });
-        let job = client.submit("/api/jobs/run-js", &sharded).await;
-        let cancel = format!("/api/jobs/{job}/cancel");
-        assert_eq!(client.post(&cancel, &json!({})).await.status, 200);
+        let cancelled = async |reducer: &str| {
+            let sharded = json!({
+                "code": "return 1", "executionModel": "sharded", "allowDowngrade": false,
+                "shardConfig": {"totalUnits": 4, "unitsPerShard": 1}, "reducer": {"type": reducer},
+            });
+            let job = client.submit("/api/jobs/run-js", &sharded).await;
+            let cancel = format!("/api/jobs/{job}/cancel");
+            assert_eq!(client.post(&cancel, &json!({})).await.status, 200);
+            job
+        };
         let invite = client.post("/api/invites/worker", &json!({})).await.json();
         let text = |name: &str| invite[name].as_str().unwrap().to_owned();
         Self {
-            job,
+            job: cancelled("collect").await,
+            counting_job: cancelled("count").await,
             invite: text("inviteToken"),
             code: text("shortCode"),
             phrase: text("phraseSlug"),
@@ -72,7 +78,11 @@ impl Known {
 pub(super) fn all(base: &str, known: &Known) -> Vec<Route> {
     let hash = "0".repeat(64);
     let fill = |name: &str| {
-        let path = name.replace("{job}", &known.job).replace("{hash}", &hash);
+        let job = match name.ends_with("/retry") {
+            true => &known.counting_job,
+            false => &known.job,
+        };
+        let path = name.replace("{job}", job).replace("{hash}", &hash);
         let path = path.replace("{dataset}", &hash[..32]);
         let path = path.replace("{session}", &hash[..32]);
         let path = path.replace("{shard}", "0");
