@@ -34,11 +34,11 @@ enum Action {
 #[component]
 pub(crate) fn JobActions() -> impl IntoView {
     let store = expect_context::<Store>();
-    let is_busy = RwSignal::new(false);
     let is_confirming_stop = RwSignal::new(false);
     let is_copied = RwSignal::new(false);
     let errors = FormErrors::default();
-    let act = move |action| {
+    // Each button has its own `is_busy`. A download may be offered and pressed before the response to Cancel arrives.
+    let act = move |action, is_busy: RwSignal<bool>| {
         let job = store.peek(|state| state.job.clone());
         let Some((key, job)) = store.key().zip(job).filter(|_| !is_busy.get_untracked()) else {
             return;
@@ -47,14 +47,18 @@ pub(crate) fn JobActions() -> impl IntoView {
         errors.clear();
         spawn_local(async move {
             let error_text = perform(store, key, job, action).await;
-            is_copied.try_set(matches!(action, Action::Copy) && error_text.is_none());
-            errors.set_general(error_text);
+            if matches!(action, Action::Copy) {
+                is_copied.try_set(error_text.is_none());
+            }
+            if error_text.is_some() {
+                errors.set_general(error_text);
+            }
             is_busy.try_set(false);
         });
     };
-    let cancel = move || {
+    let cancel = move |is_busy| {
         if is_confirming_stop.get_untracked() {
-            act(Action::Job(JobAction::Cancel));
+            act(Action::Job(JobAction::Cancel), is_busy);
         }
         is_confirming_stop.update(|it| *it = !*it);
     };
@@ -114,11 +118,12 @@ pub(crate) fn JobActions() -> impl IntoView {
     ]
     .into_iter()
     .map(|(id, label, action)| {
+        let is_busy = RwSignal::new(false);
         let press = move |_| match action {
-            Action::Job(JobAction::Cancel) => cancel(),
+            Action::Job(JobAction::Cancel) => cancel(is_busy),
             Action::Job(JobAction::Pause | JobAction::Resume | JobAction::Retry)
             | Action::Save | Action::Copy | Action::SaveResults(_) => {
-                act(action);
+                act(action, is_busy);
             }
         };
         let hidden = hidden_unless_available(store, action);
