@@ -1,8 +1,8 @@
 //! Messages for the status and errors of a job.
 
 use http_api::{
-    CallCounts, Checked, ControlState, JobCondition, JobOutcome, JobStatus, RunEnvelope,
-    SessionStatus, ShardCounts, WaitReason,
+    CallCounts, Checked, ControlState, JobCondition, JobOutcome, JobState, JobStatus, RunEnvelope,
+    SessionStatus, ShardCounts, ShardFailure, TaskView, Unreduced, WaitReason,
 };
 use shared::ids::{Digest32, WorkerId};
 
@@ -267,34 +267,41 @@ pub fn link(link: Link) -> Option<&'static str> {
     }
 }
 
-/// Turns a job's `error` field into a message; `None` if the status text already says it.
-pub fn job_error(error: &str, unit: &str) -> Option<String> {
-    if error == "stopped_by_client" {
-        return None;
+/// Words the reason for a job's failure; `None` if the status text already says it.
+pub fn job_error(job: &JobState) -> Option<String> {
+    let error = job.error.as_ref();
+    let error = error.filter(|_| job.control_state != ControlState::Cancelled)?;
+    if let Some(ShardFailure {
+        shard,
+        unreduced: Some(Unreduced { reason, value }),
+        ..
+    }) = job.failure.as_deref()
+    {
+        let unit = format::capitalized(job.unit());
+        let advice = reducer_field(job)
+            .map_or_default(|label| format!(" Correct the program, or \"{label}\" in the form."));
+        return Some(format!(
+            "The results could not be reduced: {reason} {unit} {shard} returned {value}.{advice}"
+        ));
     }
-    Some(match error.strip_prefix("reducer_error:") {
-        Some(why) => {
-            let why = why.replacen(" Shard ", &format!(" {} ", format::capitalized(unit)), 1);
-            let why = match why.strip_suffix(" The job's `reducer` names the fields that count.") {
-                Some(problem) => format!("{problem}{}", reducer_advice(problem)),
-                None => why,
-            };
-            format!("The results could not be reduced: {why}")
-        }
-        None => error.to_owned(),
-    })
+    // The API's contract begins such an `error` with this code.
+    let of_reducer = error.strip_prefix("reducer_error:");
+    let of_reducer = of_reducer.map(|why| format!("The results could not be reduced: {why}"));
+    (job.error_message.clone().or(of_reducer)).or_else(|| Some(error.clone()))
 }
 
-/// Names the form's field that selects what is reduced. The `problem` begins with the reducer's name.
-fn reducer_advice(problem: &str) -> String {
-    let label = match problem.split(' ').next() {
-        Some("sum") => "Fields to add",
-        Some("mean") => "Fields to average",
-        Some("histogram") => "Field to count",
-        Some("min" | "max" | "top" | "bottom") => "Field to compare",
-        _ => return String::new(),
+/// Returns the label of the form's field that selects what is reduced.
+fn reducer_field(job: &JobState) -> Option<&'static str> {
+    let TaskView::RunJs(task) = &job.task else {
+        return None;
     };
-    format!(" Correct the program, or \"{label}\" in the form.")
+    match task.reducer.as_ref()?.name.as_str() {
+        "sum" => Some("Fields to add"),
+        "mean" => Some("Fields to average"),
+        "histogram" => Some("Field to count"),
+        "min" | "max" | "top" | "bottom" => Some("Field to compare"),
+        _ => None,
+    }
 }
 
 /// Names the key that is signed in, and its role.
@@ -448,17 +455,24 @@ mod tests {
 
     #[test]
     fn job_error_codes_become_messages() {
-        assert_eq!(job_error("stopped_by_client", "shard"), None);
+        let worded = |control: &str, error: &str| {
+            let job = json!({
+                "jobId": "0b1e7c52-0000-4000-8000-000000000000", "status": "failed", "controlState": control,
+                "executionModel": "single", "task": {"op": "add", "a": 1, "b": 2}, "result": null, "error": error,
+            });
+            job_error(&serde_json::from_str(&job.to_string()).unwrap())
+        };
+        assert_eq!(worded("cancelled", "stopped_by_client"), None);
         assert_eq!(
-            job_error(
-                "reducer_error:sum reducer field 'x' must be numeric.",
-                "shard"
+            worded(
+                "running",
+                "reducer_error:sum reducer field 'x' must be numeric."
             )
             .unwrap(),
             "The results could not be reduced: sum reducer field 'x' must be numeric."
         );
         assert_eq!(
-            job_error("worker lost while running it", "shard").unwrap(),
+            worded("running", "worker lost while running it").unwrap(),
             "worker lost while running it"
         );
     }

@@ -9,6 +9,8 @@ use crate::format;
 use crate::json;
 
 const MAX_ROWS: usize = 5;
+/// The most doubts that a preview shows.
+const MAX_DOUBTS: usize = 20;
 const MAX_CELL_CHARS: usize = 80;
 
 /// An uploaded file and its first items.
@@ -62,7 +64,10 @@ impl Table {
             },
             first: view.sample.first().map(|item| item.get().to_owned()),
             name: name.to_owned(),
-            notes: view.notes,
+            notes: (view.doubts.into_iter().take(MAX_DOUBTS))
+                .map(|it| it.message)
+                .chain(view.notes)
+                .collect(),
             options: vec![("input", name.to_owned())],
         }
     }

@@ -69,11 +69,7 @@ fn status_name(job: Option<&FollowedJob>) -> &'static str {
 fn ActiveJob() -> impl IntoView {
     let store = expect_context::<Store>();
     let status = store.select(|state| state.job.as_ref().map(status_text::status));
-    let error = store.select(|state| {
-        let job = state.job.as_ref()?.state.as_ref()?;
-        (job.error_message.clone())
-            .or_else(|| status_text::job_error(job.error.as_ref()?, job.unit()))
-    });
+    let error = store.select(|state| status_text::job_error(state.job.as_ref()?.state.as_ref()?));
     let notes =
         store.select(|state| status_text::notes(&state.job.as_ref()?.state.as_ref()?.notes));
     let script = store.select(|state| {

@@ -216,8 +216,8 @@ export class Cluster {
   async #idOf(items: NonNullable<RunOptions['items']>, signal?: AbortSignal, reading?: Reading): Promise<string> {
     if (typeof items === 'string' && /^[0-9a-f]{32}$/.test(items)) return items;
     if (typeof items === 'object' && 'dataset' in items) return items.dataset;
-    const { dataset, notes } = await this.dataset(items, { ...reading, signal });
-    for (const note of notes) notify(this.#http, note);
+    const { dataset, notes, doubts = [] } = await this.dataset(items, { ...reading, signal });
+    for (const note of [...doubts.map((doubt) => doubt.message), ...notes]) notify(this.#http, note);
     return dataset;
   }
 

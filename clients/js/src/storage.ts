@@ -53,6 +53,8 @@ export interface Dataset {
   readonly columns?: readonly { readonly name: string; readonly type: string }[];
   readonly sample: readonly unknown[];
   readonly notes: readonly string[];
+  /** The reasons for which a program that may use `column`, or else any program, is refused. */
+  readonly doubts?: readonly { readonly column: string | null; readonly message: string }[];
 }
 
 const PIECE_BYTES = 8 << 20;

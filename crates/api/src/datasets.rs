@@ -29,6 +29,36 @@ pub struct Doubt {
     pub column: Option<String>,
     /// The line, the cause, and the options that settle it.
     pub message: String,
+    /// The facts that a reader of several files needs.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub kind: Option<DoubtKind>,
+}
+
+impl Doubt {
+    /// Creates a doubt that means the same for one file as among several.
+    pub fn new(column: Option<&str>, message: String) -> Self {
+        Self {
+            column: column.map(str::to_owned),
+            message,
+            kind: None,
+        }
+    }
+}
+
+/// A doubt that depends on the other files, because one set of options applies to them all.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[serde(rename_all = "kebab-case", rename_all_fields = "camelCase")]
+pub enum DoubtKind {
+    /// The row below the header may have units.
+    Units {
+        /// The value of the option `header` that leaves the row out, such as `1-2`.
+        header: String,
+        /// The message without that option, for files of which only some have the row.
+        other_message: String,
+    },
+    /// The option `totals` names a line without a label, which may be meant for another file.
+    UnlabelledTotals,
 }
 
 /// The format of an input file.
@@ -129,7 +159,7 @@ pub struct DatasetSummary {
     pub columns: Vec<Column>,
     /// The first items.
     pub sample: Vec<Box<RawValue>>,
-    /// Warnings about how the file was read.
+    /// Warnings about how the file was read, apart from the doubts.
     pub notes: Vec<String>,
     /// The warnings for which a program is refused.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

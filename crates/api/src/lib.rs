@@ -30,6 +30,7 @@ mod members;
 mod metrics;
 mod nodes;
 mod number;
+mod option_style;
 mod problem;
 #[cfg(not(target_family = "wasm"))]
 pub mod program_reads;
@@ -70,7 +71,7 @@ pub use command::{CommandFields, Stdin};
 pub use condition::{JobCondition, JobOutcome, WaitReason};
 pub use datasets::{
     Column, ColumnType, DataFormat, DatasetItems, DatasetList, DatasetSummary, DatasetView, Doubt,
-    FilePieces, PIECES_CONTENT_TYPE,
+    DoubtKind, FilePieces, PIECES_CONTENT_TYPE,
 };
 pub use device::{DeviceContribution, DeviceHandicap, DeviceNaming, DeviceSummary, UnusedCores};
 pub use envelope::{Output, RunEnvelope, RunStats, ScriptError, is_preview, json_type};
@@ -100,7 +101,8 @@ pub use metrics::{
 };
 pub use nodes::{NodeList, NodeRow};
 pub use number::{JsNumber, long_integer};
-pub use problem::Problem;
+pub use option_style::OptionStyle;
+pub use problem::{Problem, ProblemKind};
 pub use reduced::{
     AggregateObject, AggregateValue, AggregateView, DerivedRatios, ReducedResult, ReducerView,
 };
@@ -116,7 +118,7 @@ pub use sessions::{
     ScriptReport, SessionList, SessionReport, SessionReported, SessionStatus, SessionView,
 };
 pub use shard_errors::ShardError;
-pub use shard_failure::ShardFailure;
+pub use shard_failure::{ShardFailure, Unreduced};
 pub use shards::{
     JobShards, ShardHistory, ShardMap, ShardPoint, ShardRun, ShardStatistics, ShardWorker,
 };

@@ -20,6 +20,43 @@ pub struct Problem {
     pub detail: String,
 }
 
+/// A problem type on which a client acts.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ProblemKind {
+    /// The program may use input that is in doubt. The text has a line for each doubt.
+    DoubtfulInput,
+    /// The program does not take the names of its grid.
+    GridMismatch,
+    /// The results do not fit the requested format, but CSV takes them.
+    NeedsCsv,
+    /// Only NDJSON takes the results.
+    NeedsNdjson,
+}
+
+impl ProblemKind {
+    /// Returns the problem's `type`.
+    pub const fn uri(self) -> &'static str {
+        match self {
+            Self::DoubtfulInput => "urn:cluster:problem:doubtful-input",
+            Self::GridMismatch => "urn:cluster:problem:grid-mismatch",
+            Self::NeedsCsv => "urn:cluster:problem:needs-csv",
+            Self::NeedsNdjson => "urn:cluster:problem:needs-ndjson",
+        }
+    }
+
+    /// Returns the kind with this `type`, if there is one.
+    pub fn of(uri: &str) -> Option<Self> {
+        [
+            Self::DoubtfulInput,
+            Self::GridMismatch,
+            Self::NeedsCsv,
+            Self::NeedsNdjson,
+        ]
+        .into_iter()
+        .find(|it| it.uri() == uri)
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::Problem;

@@ -21,6 +21,19 @@ pub struct ShardFailure {
     /// The job's `maxFailures`, if this failure has reached it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failure_limit: Option<u64>,
+    /// Present if the shard returned a value that the reducer cannot use.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unreduced: Option<Unreduced>,
+}
+
+/// A return value that the reducer cannot use.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+pub struct Unreduced {
+    /// The reducer's error, as a sentence.
+    pub reason: String,
+    /// The start of the value.
+    pub value: String,
 }
 
 impl ShardFailure {
@@ -39,6 +52,7 @@ impl ShardFailure {
             kind,
             message: None,
             failure_limit: None,
+            unreduced: None,
         }
     }
 

@@ -71,10 +71,7 @@ pub(crate) fn detect(
     let marked = Encoding::for_bom(start).map(|(encoding, _)| encoding);
     let encoding = marked.or(requested).unwrap_or(UTF_8);
     if ![UTF_16LE, UTF_16BE].contains(&encoding) && is_binary(start) {
-        return Err(DatasetError::NotText {
-            found: "binary data",
-            advice: "send a table, JSON or lines of text, or set encoding=utf-16le if it is UTF-16 without a byte order mark",
-        });
+        return Err(DatasetError::Binary);
     }
     Ok(Content::Text(encoding))
 }

@@ -1,4 +1,4 @@
-//! Dataset errors. Each message names the cause and the line, and says what to do.
+//! Dataset errors. Each message names the cause and the line, and says what to do. If an option helps, `advice` adds it.
 
 use std::io;
 
@@ -8,7 +8,7 @@ use parquet::errors::ParquetError;
 /// Maximum number of characters that a message quotes from the file.
 const EXCERPT_CHARS: usize = 40;
 
-/// An error in reading a dataset. Line numbers start at 1.
+/// The cause of a [`ReadError`](crate::ReadError). Line numbers start at 1.
 #[derive(Debug, thiserror::Error)]
 pub enum DatasetError {
     /// A failure of the disk or of the [`Sink`](crate::Sink).
@@ -16,7 +16,7 @@ pub enum DatasetError {
     Io(#[from] io::Error),
 
     #[error(
-        "Unknown option '{0}'; the options are name, format, types, header, delimiter, quote, comment, ragged, totals, merged, missing, list, encoding and sheet."
+        "Unknown option '{0}'; the options are name, advice, format, types, header, delimiter, quote, comment, ragged, totals, merged, missing, list, encoding and sheet."
     )]
     UnknownOption(String),
     #[error("{option} cannot be '{value}'; it must be {allowed}.")]
@@ -33,10 +33,10 @@ pub enum DatasetError {
         found: &'static str,
         advice: &'static str,
     },
-    #[error(
-        "Line {line} is not valid {encoding}; save the file as UTF-8, or name its encoding: encoding=windows-1252 is that \
-         of Windows in Western Europe and the Americas, and others are windows-1250, windows-1251, windows-1254, gbk and shift_jis."
-    )]
+    /// Content in no known format, which may also be UTF-16.
+    #[error("The file is binary data, not text")]
+    Binary,
+    #[error("Line {line} is not valid {encoding}")]
     Encoding { line: u64, encoding: &'static str },
     #[error(
         "The item in line {line} is larger than {max} bytes, which is the limit; split it, put large \
@@ -72,62 +72,44 @@ pub enum DatasetError {
         "The server has no storage for the grid's {count} items of {bytes} bytes in all; use fewer values, count through them with units, or free storage."
     )]
     NoRoomForGrid { count: u64, bytes: u64 },
-    #[error(
-        "The file is one object of more than {max} bytes, which is the limit of an item; set list={key} to read that list's elements."
-    )]
+    #[error("The file is one object of more than {max} bytes, which is the limit of an item")]
     ListInside { key: String, max: usize },
-    #[error("The file has no list under the key '{key}'; {}.", found.as_ref().map_or("remove the option".into(), |it| format!("try list={it}")))]
+    #[error("The file has no list under the key '{key}'")]
     NoList { key: String, found: Option<String> },
+    #[error("Line {line}: a list must begin with '['")]
+    NotAList { line: u64 },
     /// A syntax error in the top-level JSON array, outside its items.
     #[error("Line {line}: {cause}.")]
     JsonList { line: u64, cause: &'static str },
 
-    #[error(
-        "Line {line} opens a quote that is not closed; add the missing quote, or set quote=none if cells are not quoted."
-    )]
+    #[error("Line {line} opens a quote that is not closed")]
     OpenQuote { line: u64 },
-    #[error(
-        "Line {line} has text after a closing quote: '{near}'; double the quotes inside a quoted cell, or set quote=none if cells are not quoted."
-    )]
+    #[error("Line {line} has text after a closing quote: '{near}'")]
     AfterQuote { line: u64, near: String },
-    #[error(
-        "Line {line} has {}, not {columns} like the others: '{near}'; correct it, and put text that contains a \
-         separator or a line break in quotes{}.",
-        counted(*cells as u64, "cell"),
-        if cells < columns { ", or set ragged=fill if rows omit their last empty cells" } else { "" }
-    )]
+    #[error("Line {line} has {}, not {columns} like the others: '{near}'", counted(*cells as u64, "cell"))]
     Ragged {
         line: u64,
         cells: usize,
         columns: usize,
         near: String,
     },
-    #[error(
-        "Line {line} names {names} columns, but the rows below have {columns}; add the missing name, or set header=LINE."
-    )]
+    #[error("Line {line} names {names} columns, but the rows below have {columns}")]
     ShortHeader {
         line: u64,
         names: usize,
         columns: usize,
     },
-    #[error(
-        "Line {line} may be a header of {names} columns, but the rows below have {columns}; set ragged=fill if rows \
-         omit their last empty cells, or else header=LINE."
-    )]
+    #[error("Line {line} may be a header of {names} columns, but the rows below have {columns}")]
     WideHeader {
         line: u64,
         names: usize,
         columns: usize,
     },
-    #[error(
-        "There seem to be totals in {lines}, labelled '{label}'; set totals=skip to leave them out, or \
-         totals=keep if they are items."
-    )]
+    #[error("There seem to be totals in {lines}, labelled '{label}'")]
     Totals { lines: String, label: String },
     /// A row whose label suggests totals, and whose figures do not add up.
     #[error(
-        "Line {line} may have totals or be an item, because it is labelled '{label}' but does not add up; set \
-         totals={if_totals} if it has totals, or totals={if_item} if it is an item."
+        "Line {line} may have totals or be an item, because it is labelled '{label}' but does not add up"
     )]
     UnclearTotals {
         line: u64,
@@ -137,14 +119,10 @@ pub enum DatasetError {
     },
     /// A first row that would be lost as a header or a title, although it looks like data.
     #[error(
-        "Line {line} may be data rather than a header, because it looks like the rows below: '{near}'; set \
-         header=none if it is data, or header={line} if it names the columns."
+        "Line {line} may be data rather than a header, because it looks like the rows below: '{near}'"
     )]
     UnclearHeader { line: u64, near: String },
-    #[error(
-        "Line {line} may be a title or a comment rather than the header: '{near}'; set header={line} if it names the \
-         column, or else header=LINE with the line that does."
-    )]
+    #[error("Line {line} may be a title or a comment rather than the header: '{near}'")]
     UnclearTitle { line: u64, near: String },
     /// The `header` option names a line that cannot be used.
     #[error("Line {line} cannot be the header: it is empty, or below the first {searched} rows.")]
@@ -155,8 +133,7 @@ pub enum DatasetError {
     UnknownColumn { name: String, columns: String },
     /// A cell that does not fit the type requested in `types`.
     #[error(
-        "Line {line} has '{value}' in column '{column}', which cannot be read as {kind} without doubt or \
-         loss; correct it, set missing={value} if that marks a missing value, or set types={column}:text."
+        "Line {line} has '{value}' in column '{column}', which cannot be read as {kind} without doubt or loss"
     )]
     Cell {
         line: u64,
@@ -166,14 +143,11 @@ pub enum DatasetError {
     },
 
     /// A tab-separated file in which a quoted cell seems to have swallowed rows.
-    #[error(
-        "Lines {line} to {last} look like separate rows, but a quote joins them into one; set quote=none if the \
-         quote is part of the text, or quote=double if it encloses a cell."
-    )]
+    #[error("Lines {line} to {last} look like separate rows, but a quote joins them into one")]
     StrayQuote { line: u64, last: u64 },
 
     /// The content contradicts the `format` option.
-    #[error("The file is {found}, not {requested}; set format={found}.")]
+    #[error("The file is {found}, not {requested}")]
     WrongFormat {
         requested: DataFormat,
         found: DataFormat,
@@ -209,13 +183,11 @@ pub enum DatasetError {
     ParquetColumn { name: String, found: &'static str },
     #[error("The workbook has more than {limit}; save it as CSV.")]
     WorkbookTooLarge { limit: &'static str },
-    #[error("Only hidden sheets have cells: {sheets}; set sheet=NAME to send one to volunteers.")]
+    #[error("Only hidden sheets have cells: {sheets}")]
     HiddenSheets { sheets: String },
     #[error("The workbook cannot be read: {0}; open and save it again, or save it as CSV.")]
     Workbook(String),
-    #[error(
-        "The workbook has a table in each of the sheets {sheets}; set sheet=NAME to choose one."
-    )]
+    #[error("The workbook has a table in each of the sheets {sheets}")]
     SeveralSheets { sheets: String },
     #[error("There is no sheet '{name}' with rows; there are: {sheets}.")]
     UnknownSheet { name: String, sheets: String },

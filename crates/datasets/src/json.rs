@@ -218,9 +218,7 @@ impl Values {
             if self.layout != Layout::Sequence {
                 return match byte {
                     b'[' => Ok(()),
-                    _ => self.reject(
-                        "a list must begin with '['; set format=ndjson for values without one",
-                    ),
+                    _ => Err(DatasetError::NotAList { line: self.line }),
                 };
             }
         }

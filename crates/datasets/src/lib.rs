@@ -2,9 +2,8 @@
 //!
 //! Nothing is guessed silently. A value that could be read in two ways stays text, and gets a doubt, for which the
 //! server refuses a program that may use it.
-//! Messages give advice after their last semicolon, and write options there as `name=value`, which the CLI
-//! rewrites as flags.
 
+mod advice;
 mod compression;
 mod content;
 mod error;
@@ -26,10 +25,11 @@ use std::fs::File;
 
 use http_api::{DataFormat, DatasetSummary};
 
+pub use advice::ReadError;
 pub use error::DatasetError;
 pub use items::Sink;
 pub use options::{CellType, Header, MergedCells, Options, Quoting, Totals};
-pub use table::{UNLABELLED_TOTALS, UnclearValue, VALUES_IN_HEADER, text_note, typed_values};
+pub use table::{UnclearValue, text_note, typed_values};
 
 use content::Content;
 use items::Items;
@@ -43,8 +43,10 @@ pub fn read(
     file: &File,
     options: &Options,
     sink: &mut dyn Sink,
-) -> Result<DatasetSummary, DatasetError> {
-    let mut summary = read_items(file, options, sink)?;
+) -> Result<DatasetSummary, ReadError> {
+    let style = options.style;
+    let mut summary =
+        read_items(file, options, sink).map_err(|cause| ReadError { cause, style })?;
     summary.doubts.extend_from_slice(&options.doubts);
     table::limit_doubts(&mut summary.doubts);
     Ok(summary)
@@ -99,7 +101,10 @@ fn read_items(
         && format::stated(options) != DataFormat::Ndjson
         && let Some(key) = json_lists::longest(file, encoding)
     {
-        summary.notes.push(format!("The file is one object, and so one item; list={key} makes that list's elements the items"));
+        summary.notes.push(format!(
+            "The file is one object, and so one item; {} makes that list's elements the items",
+            options.style.option("list", key)
+        ));
     }
     summary.encoding = Some(encoding.name().to_owned());
     Ok(summary)

@@ -3,7 +3,7 @@
 use std::fs::File;
 
 use encoding_rs::Encoding;
-use http_api::{DataFormat, DatasetSummary, Doubt};
+use http_api::{DataFormat, DatasetSummary, Doubt, OptionStyle};
 
 use crate::error::{DatasetError, excerpt};
 use crate::items::Items;
@@ -119,10 +119,7 @@ pub(crate) fn read(
         items.push(&json, line).map(|()| true)
     })?;
     let mut summary = items.finish(DataFormat::Lines)?;
-    if let Some(doubt) = census.doubt() {
-        summary.notes.push(doubt.message.clone());
-        summary.doubts.push(doubt);
-    }
+    summary.doubts.extend(census.doubt(options.style));
     Ok(summary)
 }
 
@@ -148,14 +145,13 @@ impl Census {
         self.others == 0 || self.numbers + self.others < SAMPLE_LINES
     }
 
-    fn doubt(self) -> Option<Doubt> {
+    fn doubt(self, style: OptionStyle) -> Option<Doubt> {
         let (line, text) = self.first_other?;
-        (self.numbers > self.others && !self.has_code).then(|| Doubt {
-            column: None,
-            message: format!(
-                "Line {line} has '{text}', but most lines are numbers; correct it, set format=csv if it is the header \
-                 of a table, or format=lines if all lines are text"
-            ),
-        })
+        let [csv, lines] = ["csv", "lines"].map(|it| style.option("format", it));
+        let message = format!(
+            "Line {line} has '{text}', but most lines are numbers; correct it, set {csv} if it is the header of a \
+             table, or {lines} if all lines are text"
+        );
+        (self.numbers > self.others && !self.has_code).then(|| Doubt::new(None, message))
     }
 }

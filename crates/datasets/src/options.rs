@@ -1,8 +1,9 @@
 //! Reading options, parsed from a request's query.
 
 use encoding_rs::Encoding;
-use http_api::{DataFormat, Doubt};
+use http_api::{DataFormat, Doubt, OptionStyle};
 
+use crate::advice::ReadError;
 use crate::error::DatasetError;
 
 /// Each cell is compared with each mark for missing values.
@@ -38,6 +39,8 @@ pub struct Options {
     pub doubts: Vec<Doubt>,
     /// The key of the list in a JSON object whose elements are the items, with dots between nested keys.
     pub list: Option<String>,
+    /// The spelling of options in messages (`advice`).
+    pub style: OptionStyle,
     /// Size limit of one item.
     pub max_item_bytes: usize,
     /// Size limit of a compressed file or of the pages of a Parquet file after decompression, and of a grid's items.
@@ -126,7 +129,12 @@ pub enum Header {
     /// No header: all rows are data.
     None,
     /// The names are in the line `first`, counted from 1, and the data follows the line `last`.
-    Lines { first: u64, last: u64 },
+    Lines {
+        first: u64,
+        last: u64,
+        /// Whether the user has confirmed, with `:skip`, that none of these lines is an item.
+        may_skip_values: bool,
+    },
 }
 
 impl Default for Options {
@@ -147,6 +155,7 @@ impl Default for Options {
             missing: Vec::new(),
             doubts: Vec::new(),
             list: None,
+            style: OptionStyle::Query,
             max_item_bytes: 1024 * 1024,
             max_decompressed_bytes: 8 << 30,
         }
@@ -154,33 +163,44 @@ impl Default for Options {
 }
 
 impl Options {
-    /// Parses options from the name-value pairs of a query string.
+    /// Parses options from the name-value pairs of a query string. `advice` also applies to errors in the later pairs.
     pub fn from_query<'q>(
         pairs: impl Iterator<Item = (&'q str, &'q str)>,
         max_item_bytes: usize,
-    ) -> Result<Self, DatasetError> {
+    ) -> Result<Self, ReadError> {
         let mut options = Self {
             max_item_bytes,
             ..Self::default()
         };
+        let outcome = options.parse(pairs);
+        let style = options.style;
+        outcome.map_err(|cause| ReadError { cause, style })?;
+        Ok(options)
+    }
+
+    fn parse<'q>(
+        &mut self,
+        pairs: impl Iterator<Item = (&'q str, &'q str)>,
+    ) -> Result<(), DatasetError> {
         let mut has_format = false;
         for (name, value) in pairs {
             match name {
-                "format" => (options.format, has_format) = (format(value)?, true),
-                "name" => options.name = Some(value.to_owned()),
-                "types" => options.types.extend(types(value)?),
-                "header" => options.header = header(value)?,
-                "delimiter" => options.delimiter = Some(delimiter(value)?),
-                "sheet" => options.sheet = Some(value.to_owned()),
-                "encoding" => options.encoding = Some(encoding(value)?),
-                "quote" => options.quoting = quoting(value)?,
-                "comment" => options.comment = Some(comment(value)?),
+                "format" => (self.format, has_format) = (format(value)?, true),
+                "advice" => self.style = style(value)?,
+                "name" => self.name = Some(value.to_owned()),
+                "types" => self.types.extend(types(value)?),
+                "header" => self.header = header(value)?,
+                "delimiter" => self.delimiter = Some(delimiter(value)?),
+                "sheet" => self.sheet = Some(value.to_owned()),
+                "encoding" => self.encoding = Some(encoding(value)?),
+                "quote" => self.quoting = quoting(value)?,
+                "comment" => self.comment = Some(comment(value)?),
                 "ragged" if matches!(value, "fill" | "reject") => {
-                    options.has_short_rows = value == "fill"
+                    self.has_short_rows = value == "fill"
                 }
                 "ragged" => return Err(invalid_value("ragged", value, "fill or reject")),
-                "totals" => options.totals = totals(value)?,
-                "merged" => options.merged = Some(merged(value)?),
+                "totals" => self.totals = totals(value)?,
+                "merged" => self.merged = Some(merged(value)?),
                 "missing" if value.trim().is_empty() => {
                     return Err(invalid_value(
                         "missing",
@@ -188,24 +208,24 @@ impl Options {
                         "a text such as *** or -999",
                     ));
                 }
-                "missing" if options.missing.len() == MAX_MARKS => {
+                "missing" if self.missing.len() == MAX_MARKS => {
                     return Err(invalid_value("missing", value, "one of at most 20 marks"));
                 }
-                "missing" => options.missing.push(value.trim().to_owned()),
-                "list" => options.list = Some(value.to_owned()),
+                "missing" => self.missing.push(value.trim().to_owned()),
+                "list" => self.list = Some(value.to_owned()),
                 _ => return Err(DatasetError::UnknownOption(name.to_owned())),
             }
         }
         if has_format {
-            options.name = None;
+            self.name = None;
         }
-        if options
+        if self
             .comment
-            .is_some_and(|comment| options.delimiter == Some(comment.into()))
+            .is_some_and(|comment| self.delimiter == Some(comment.into()))
         {
             return Err(DatasetError::CommentIsDelimiter);
         }
-        Ok(options)
+        Ok(())
     }
 
     /// Rejects options that would have no effect on a file of the `found` format.
@@ -252,6 +272,11 @@ fn format(value: &str) -> Result<DataFormat, DatasetError> {
     })
 }
 
+fn style(value: &str) -> Result<OptionStyle, DatasetError> {
+    let allowed = "query, flags or windows-flags";
+    (value.parse()).map_err(|_| invalid_value("advice", value, allowed))
+}
+
 /// Parses comma-separated `name:type` pairs. Names may contain commas too.
 fn types(value: &str) -> Result<Vec<(String, CellType)>, DatasetError> {
     let invalid = || {
@@ -286,11 +311,14 @@ fn header(value: &str) -> Result<Header, DatasetError> {
         "auto" => Ok(Header::Auto),
         "none" => Ok(Header::None),
         _ => {
-            let (first, last) = value.split_once('-').unwrap_or((value, value));
+            let lines = value.trim_suffix(":skip");
+            let (first, last) = lines.split_once('-').unwrap_or((lines, lines));
             match (first.parse(), last.parse()) {
-                (Ok(first), Ok(last)) if 0 < first && first <= last => {
-                    Ok(Header::Lines { first, last })
-                }
+                (Ok(first), Ok(last)) if 0 < first && first <= last => Ok(Header::Lines {
+                    first,
+                    last,
+                    may_skip_values: lines != value,
+                }),
                 _ => Err(invalid_value(
                     "header",
                     value,
@@ -396,7 +424,11 @@ mod tests {
                 ("price, net".into(), CellType::Number),
                 ("a:b".into(), CellType::Date),
             ],
-            header: Header::Lines { first: 3, last: 3 },
+            header: Header::Lines {
+                first: 3,
+                last: 3,
+                may_skip_values: false,
+            },
             delimiter: Some('\t'),
             sheet: None,
             max_item_bytes: 99,

@@ -32,9 +32,7 @@ use http_api::{Column as ColumnView, DataFormat, DatasetSummary, Doubt};
 
 pub(crate) use classify::{infinity, is_clearly_missing, is_code};
 pub(crate) use dialect::Dialect;
-pub use doubts::UNLABELLED_TOTALS;
 pub(crate) use doubts::limit as limit_doubts;
-pub use header::VALUES_IN_HEADER;
 pub(crate) use typed::typed_number;
 pub use typed::{UnclearValue, text_note, typed_values};
 
@@ -90,7 +88,8 @@ pub(crate) fn read_text(
     )?;
     if let Some((line, last)) = table.joined {
         summary.notes.push(format!(
-            "Lines {line} to {last} are one row, because a quote joins them; set quote=none if they are separate rows"
+            "Lines {line} to {last} are one row, because a quote joins them; correct the quote, or set {} if they are separate rows",
+            options.style.option("quote", "none")
         ));
     }
     if table.trailing > 0 {
@@ -109,7 +108,7 @@ pub(crate) fn read_workbook(
     items: Items<'_>,
 ) -> Result<DatasetSummary, DatasetError> {
     let mut workbook = workbook::Workbook::open(file, items.max_bytes())?;
-    let (mut sheet, note) = workbook.sheet(options.sheet.as_deref())?;
+    let (mut sheet, note) = workbook.sheet(options.sheet.as_deref(), options.style)?;
     let formatting = Formatting {
         merged: &sheet.merged_ranges()?,
         hidden: &std::mem::take(&mut sheet.hidden),
@@ -144,7 +143,7 @@ fn read(
     Ok(summary)
 }
 
-fn find_header(table: &mut dyn Source, requested: Header) -> Result<Layout, DatasetError> {
+fn find_header(table: &mut dyn Source, options: &Options) -> Result<Layout, DatasetError> {
     let mut head = Vec::with_capacity(HEAD_ROWS);
     let (mut head_bytes, mut follows_empty_row) = (0, false);
     table.each(&mut |row| {
@@ -164,7 +163,7 @@ fn find_header(table: &mut dyn Source, requested: Header) -> Result<Layout, Data
     if head.is_empty() {
         return Err(DatasetError::Empty);
     }
-    header::find(&head, requested, table.has_short_rows())
+    header::find(&head, options, table.has_short_rows())
 }
 
 fn read_rows(
@@ -174,7 +173,7 @@ fn read_rows(
     mut items: Items<'_>,
     format: DataFormat,
 ) -> Result<DatasetSummary, DatasetError> {
-    let mut layout = find_header(table, options.header)?;
+    let mut layout = find_header(table, options)?;
     let mut notes = std::mem::take(&mut layout.notes);
     // By default, `infer` searches for totals only if it meets a label, which saves most tables a pass.
     let skipped = match options.totals {
@@ -201,12 +200,19 @@ fn read_rows(
         covered: BTreeMap::new(),
     };
     let (columns, mut doubts) = infer(table, &layout, hidden, options, &mut notes)?;
+    if let Some(line) = layout.lost_item {
+        doubts.insert(0, doubts::about_lost_item(line, &layout, options.style));
+    }
     if !unlabelled.is_empty() {
         doubts.push(doubts::about_unlabelled(&totals::listed(&unlabelled)));
     }
     if options.merged.is_none() {
         doubts.extend(table.covered.iter().filter_map(|(at, line)| {
-            Some(doubts::about_merged(&columns[*at].as_ref()?.name, *line))
+            Some(doubts::about_merged(
+                &columns[*at].as_ref()?.name,
+                *line,
+                options.style,
+            ))
         }));
     }
     let blank = write(table, &layout, &columns, &mut items)?;
@@ -230,13 +236,6 @@ fn read_rows(
         name: column.name,
     };
     summary.columns = columns.into_iter().flatten().map(view).collect();
-    // The header's notes stay ahead of any number of doubts, because a reader of several files compares them.
-    let at = usize::from(
-        notes
-            .first()
-            .is_some_and(|it| it.starts_with(VALUES_IN_HEADER)),
-    );
-    notes.splice(at..at, doubts.iter().map(|it| it.message.clone()));
     summary.doubts = doubts;
     if notes.len() > MAX_NOTES {
         let more = notes.len() - MAX_NOTES;
@@ -302,11 +301,11 @@ fn infer(
             withheld.extend(
                 requested(name)
                     .is_none()
-                    .then(|| doubts::about_hidden(name)),
+                    .then(|| doubts::about_hidden(name, options.style)),
             );
             return None;
         }
-        let (column, doubt) = column.finish(notation, notes);
+        let (column, doubt) = column.finish(notation, options.style, notes);
         if *is_unnamed && has_names {
             notes.push(format!(
                 "Column {number} has no name, and became '{}'",
@@ -318,7 +317,7 @@ fn infer(
     let columns = Vec::from_iter(columns);
     let doubtful = (columns.iter().flatten())
         .filter_map(|(column, doubt)| Some((&column.name, doubt.as_ref()?)));
-    let mut doubts = doubts::of_columns(doubtful, layout.header_line.zip(first_row));
+    let mut doubts = doubts::of_columns(doubtful, layout.header_line.zip(first_row), options.style);
     doubts.extend(withheld);
     let columns = columns.into_iter().map(|it| it.map(|(column, _)| column));
     Ok((columns.collect(), doubts))

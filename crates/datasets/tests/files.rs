@@ -4,7 +4,7 @@
 
 use std::io::{self, Seek, Write};
 
-use datasets::{DatasetError, Options, Sink};
+use datasets::{Options, ReadError, Sink};
 use encoding_rs::{EUC_KR, Encoding, GBK, SHIFT_JIS, WINDOWS_1251, WINDOWS_1252};
 use http_api::{DataFormat, DatasetSummary};
 use proptest::prelude::*;
@@ -25,7 +25,7 @@ impl Sink for CollectedItems {
 fn read(
     file: impl AsRef<[u8]>,
     query: &[(&str, &str)],
-) -> Result<(Vec<String>, DatasetSummary), DatasetError> {
+) -> Result<(Vec<String>, DatasetSummary), ReadError> {
     let options = Options::from_query(query.iter().copied(), 1024 * 1024)?;
     read_with(file, &options)
 }
@@ -33,7 +33,7 @@ fn read(
 fn read_with(
     file: impl AsRef<[u8]>,
     options: &Options,
-) -> Result<(Vec<String>, DatasetSummary), DatasetError> {
+) -> Result<(Vec<String>, DatasetSummary), ReadError> {
     let mut stored = tempfile::tempfile()?;
     stored.write_all(file.as_ref())?;
     let mut items = CollectedItems::default();
@@ -45,10 +45,13 @@ fn items(file: impl AsRef<[u8]>) -> Vec<String> {
     read(file, &[]).unwrap().0
 }
 
-/// Returns the notes from reading a file, or the error message.
+/// Returns the doubts and notes from reading a file, or the error message.
 fn diagnostics(file: impl AsRef<[u8]>, query: &[(&str, &str)]) -> String {
     match read(file, query) {
-        Ok((_, summary)) => summary.notes.join("\n"),
+        Ok((_, summary)) => {
+            let doubts = summary.doubts.into_iter().map(|it| it.message);
+            Vec::from_iter(doubts.chain(summary.notes)).join("\n")
+        }
         Err(error) => error.to_string(),
     }
 }
@@ -416,7 +419,7 @@ proptest! {
                     prop_assert!(serde_json::from_str::<&RawValue>(&item).is_ok(), "{}", item);
                 }
             }
-            Err(error) => prop_assert!(!error.is_io(), "{}", error),
+            Err(error) => prop_assert!(!error.cause.is_io(), "{}", error),
         }
     }
 }
@@ -606,7 +609,12 @@ fn compressed_input_is_bounded_and_must_be_complete() {
     };
     for file in [gzip(text.as_bytes()), zstd(text.as_bytes())] {
         assert_eq!(read_with(&file, &limit(5000)).unwrap().0.len(), 1000);
-        assert!(read_with(&file, &limit(4999)).unwrap_err().is_too_large());
+        assert!(
+            read_with(&file, &limit(4999))
+                .unwrap_err()
+                .cause
+                .is_too_large()
+        );
         for length in 4..file.len() {
             assert!(
                 diagnostics(&file[..length], &[]).contains("damaged or incomplete"),
@@ -866,7 +874,7 @@ fn a_small_parquet_file_cannot_claim_much_memory() {
     ] {
         let error = read(file, &[]).unwrap_err();
         assert!(
-            error.is_too_large() && error.to_string().contains(expected),
+            error.cause.is_too_large() && error.to_string().contains(expected),
             "{error}"
         );
     }
@@ -877,6 +885,7 @@ fn a_small_parquet_file_cannot_claim_much_memory() {
     assert!(
         read_with(fixture("snappy"), &options)
             .unwrap_err()
+            .cause
             .is_too_large()
     );
 }
@@ -895,7 +904,7 @@ fn damaged_parquet_gives_valid_json_or_an_error() {
                         "{name} at {at}: {item}"
                     );
                 }),
-                Err(error) => assert!(!error.is_io(), "{name} at {at}: {error}"),
+                Err(error) => assert!(!error.cause.is_io(), "{name} at {at}: {error}"),
             }
         }
     }

@@ -111,7 +111,7 @@ pub(crate) struct Job {
     /// The first devices that reported a compile error, and one from each further network.
     uncompiled: Vec<DeviceIdentity>,
     /// The first compile error reported.
-    compile_error: Option<String>,
+    compile_error: Option<Box<(ShardFailure, String)>>,
     compatibility: Compatibility,
     /// Some device has returned a value, whether or not that counts.
     has_returned: bool,

@@ -28,7 +28,7 @@ use crate::host::Host;
 use crate::http::Http;
 use crate::poll::PollOptions;
 use crate::query::{query, quoted};
-use crate::reply::{Reply, error_hint, error_text};
+use crate::reply::{Reply, error_hint, error_kind, error_text};
 use crate::views::{
     CreatedView, EventPage, InviteView, JobListView, MetricsView, WithJson, WorkerListView,
 };
@@ -185,6 +185,7 @@ impl Client {
         check_server_revision(&config).map_err(|text| CallError::Rejected {
             status: StatusCode::BAD_REQUEST,
             text,
+            kind: None,
             retry_after: None,
         })?;
         let limits = serde_json::from_value(config)
@@ -607,6 +608,7 @@ impl Client {
                     Some(hint) => format!("{text} {hint}"),
                     None => text,
                 },
+                kind: error_kind(body),
                 retry_after,
             },
             None => CallError::InvalidResponse {

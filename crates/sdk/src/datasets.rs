@@ -3,7 +3,9 @@
 use std::io::Cursor;
 use std::time::Duration;
 
-use http_api::{DataFormat, DatasetItems, DatasetView, Doubt, FilePieces, PIECES_CONTENT_TYPE};
+use http_api::{
+    DataFormat, DatasetItems, DatasetView, Doubt, FilePieces, OptionStyle, PIECES_CONTENT_TYPE,
+};
 use shared::ids::Digest32;
 use ureq::http::Method;
 
@@ -17,6 +19,8 @@ const READ_LIMIT: Duration = Duration::from_secs(3600);
 /// Options for parsing a file. The server detects each one that is `None`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ReadOptions {
+    /// The spelling of options in messages.
+    pub advice: Option<OptionStyle>,
     pub format: Option<DataFormat>,
     /// The file's name, from which the server takes the format.
     pub name: Option<String>,
@@ -53,7 +57,9 @@ impl ReadOptions {
     #[must_use]
     pub fn parameters(&self) -> Vec<(&'static str, String)> {
         let format = self.format.map(|format| format.to_string());
+        let advice = self.advice.map(|style| style.to_string());
         let single = [
+            ("advice", &advice),
             ("format", &format),
             ("name", &self.name),
             ("types", &self.types),

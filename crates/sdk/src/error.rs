@@ -4,6 +4,7 @@ use std::error::Error;
 use std::fmt;
 use std::time::Duration;
 
+use http_api::ProblemKind;
 use ureq::http::StatusCode;
 
 use crate::host::Host;
@@ -100,6 +101,8 @@ pub enum CallError {
         status: StatusCode,
         /// The server's error message. That of a 404 is followed by the server's hint about expiry, if it gave one.
         text: String,
+        /// The problem's type, if it is one on which clients act.
+        kind: Option<ProblemKind>,
         /// The delay in `Retry-After`.
         retry_after: Option<Duration>,
     },

@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 use std::time::{Duration, SystemTime};
 
+use http_api::{Problem, ProblemKind};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use ureq::http::header::RETRY_AFTER;
@@ -23,7 +24,7 @@ pub struct Reply {
     pub took: Duration,
 }
 
-/// The fields of an error body ([`http_api::Problem`]) that every API version has.
+/// The fields of an error body ([`Problem`]) that every API version has.
 #[derive(Deserialize)]
 struct ProblemFields {
     error: String,
@@ -39,6 +40,11 @@ pub(crate) fn error_text(body: &[u8]) -> Option<String> {
 pub(crate) fn error_hint(body: &[u8]) -> Option<String> {
     let problem: serde_json::Value = serde_json::from_slice(body).ok()?;
     problem["hint"].as_str().map(str::to_owned)
+}
+
+/// Returns the type of a JSON error body, if it is one on which clients act.
+pub(crate) fn error_kind(body: &[u8]) -> Option<ProblemKind> {
+    ProblemKind::of(&serde_json::from_slice::<Problem>(body).ok()?.kind)
 }
 
 /// Parses `Retry-After` in seconds, the only form that the server and common proxies send.

@@ -428,6 +428,11 @@ fn data() -> Vec<Route> {
                         text(),
                         "'none', or the header's line or lines, such as 1-2",
                     )
+                    .query(
+                        "advice",
+                        one_of("query, flags, windows-flags"),
+                        "how messages spell the options that they advise",
+                    )
                     .query("delimiter", text(), "'tab', or a character")
                     .query("sheet", text(), "the sheet of a workbook")
                     .query(

@@ -12,7 +12,7 @@ use axum::http::{HeaderValue, StatusCode, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use http_api::validation::{JobRequestError, ProgramRequestError};
-use http_api::{MissingFiles, Problem};
+use http_api::{MissingFiles, Problem, ProblemKind};
 use serde::Serialize;
 use setup::mnemonic::MnemonicError;
 use shared::ids::{Digest32, WorkerId};
@@ -30,6 +30,8 @@ pub(crate) enum ApiError {
     MalformedJson(String),
     /// The request is invalid; the text says why.
     BadRequest(String),
+    /// The same, with a type on which clients act.
+    Refused(ProblemKind, String),
     Job(JobRequestError),
     Program(ProgramRequestError),
     /// The current state does not allow the request; the text says what to do.
@@ -145,6 +147,7 @@ impl ApiError {
                 "Bad request",
                 text,
             ),
+            Self::Refused(kind, text) => (StatusCode::BAD_REQUEST, kind.uri(), "Bad request", text),
             Self::Job(error) => (
                 StatusCode::BAD_REQUEST,
                 "urn:cluster:problem:invalid-job",
@@ -542,7 +545,9 @@ impl From<BlobError> for ApiError {
             BlobError::Item { number, cause } => Self::BadRequest(format!(
                 "Item {number} has \"$file\" but cannot be scanned for files: {cause}. Write very large numbers as strings, and nest less deeply."
             )),
-            BlobError::Dataset(error) if error.is_too_large() => Self::TooLarge(error.to_string()),
+            BlobError::Dataset(error) if error.cause.is_too_large() => {
+                Self::TooLarge(error.to_string())
+            }
             BlobError::Dataset(error) => Self::BadRequest(error.to_string()),
             BlobError::Store(error) => Self::Store(error),
             BlobError::Io(error) if is_disk_full(&error) => Self::Exhausted(Exhausted::DiskFull),

@@ -124,10 +124,10 @@ pub(super) fn run(mut args: MapArgs) -> Result<(), Failure> {
                 incremental.reuse(&client, &mut program, &hashes(&library))?;
             }
             let submitted = program.submit(&client);
-            submitted.map_err(|failure| uploaded.explain_refusal(&client, failure))?
+            submitted.inspect_err(|_| input::discard(&client, uploaded.dataset))?
         }
     };
-    uploaded.note_doubts("");
+    uploaded.note_doubts();
     program.remove_temporary_files();
     if args.detach {
         output::out(&job);

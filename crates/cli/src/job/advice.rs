@@ -1,8 +1,8 @@
 //! Error messages adapted to the command line: they name the user's file, and the flags that help.
 //!
-//! Workers and the server know neither. To them every program is `job.py` or similar, and options are query parameters.
+//! Workers and the server know neither. To them every program is `job.py` or similar.
 
-use http_api::ReducerView;
+use http_api::{JobState, ReducerView, TaskView};
 use shared::reduce::Parameter;
 use shared::wire::FailureKind;
 
@@ -78,72 +78,23 @@ pub(crate) fn with(failure: Failure, name: Option<&str>) -> Failure {
     Failure::WithReason(reason, text)
 }
 
-/// Replaces `file` with `name`. A syntax error that names no file gets `name` as a prefix.
 fn named(text: &str, file: &str, name: &str) -> String {
     // In a WebAssembly error, the position after `job.wasm` belongs to the source file named on the line before.
-    let text = match file {
-        "job.wasm" => text.replace(&format!("\n{file}:"), ":"),
-        _ => text.to_owned(),
-    };
-    match text.contains(file) {
-        true => text.replace(file, name),
-        false if text.contains("SyntaxError") => format!("{name}: {text}"),
-        false => text,
+    match file {
+        "job.wasm" => text.replace(&format!("\n{file}:"), ":").replace(file, name),
+        _ => text.replace(file, name),
     }
 }
 
-/// Reading options, which have the same names as query parameters and as flags.
-const OPTIONS: [&str; 13] = [
-    "merged",
-    "missing",
-    "ragged",
-    "totals",
-    "list",
-    "format",
-    "types",
-    "header",
-    "delimiter",
-    "quote",
-    "comment",
-    "encoding",
-    "sheet",
-];
-
-/// Rewrites the query parameters in a message about a dataset as flags: `header=3` becomes `--header 3`.
-///
-/// A message may start with the name of an option, and has its advice after the last semicolon. The rest can quote the
-/// user's data, and is left alone.
-pub(crate) fn with_flags(message: &str) -> String {
-    let (problem, advice) = message.split_at(message.rfind("; ").unwrap_or(message.len()));
-    let mut advice = advice.to_owned();
-    // A mark for missing values and a column name may need shell quoting.
-    if let Some((before, rest)) = advice.split_once(" missing=")
-        && let Some((mark, after)) = rest.split_once(" if that ")
-    {
-        advice = format!(
-            "{before} --missing {} if that {after}",
-            output::shell_quoted(mark)
-        );
-    }
-    let mut parts = advice.split(" types=");
-    let mut advice = parts.next().unwrap_or_default().to_owned();
-    for part in parts {
-        advice += &match part.rsplit_once(':') {
-            Some((column, rest)) => format!(" --types {}:{rest}", output::shell_quoted(column)),
-            None => format!(" --types {part}"),
-        };
-    }
-    for option in OPTIONS {
-        advice = advice.replace(&format!(" {option}="), &format!(" --{option} "));
-    }
-    let starts_with_option = problem
-        .split(' ')
-        .next()
-        .is_some_and(|word| OPTIONS.contains(&word));
-    format!(
-        "{}{problem}{advice}",
-        if starts_with_option { "--" } else { "" }
-    )
+/// Returns the program's file as a prefix for a failure of this kind, if the program did not start. Such an error has
+/// a line, but no stack that names the file.
+pub(crate) fn file_prefix(state: &JobState, kind: FailureKind) -> String {
+    let name = match &state.task {
+        TaskView::RunJs(task) if kind == FailureKind::Invalid => task.name.as_deref(),
+        TaskView::RunJs(_) | TaskView::Add { .. } => None,
+    };
+    let is_source = |name: &&str| name.ends_with(".js") || name.ends_with(".py");
+    (name.filter(is_source)).map_or_default(|name| format!("{}: ", output::one_line(name)))
 }
 
 #[cfg(test)]
@@ -162,44 +113,12 @@ mod tests {
     }
 
     #[test]
-    fn advice_names_flags_instead_of_query_parameters() {
-        for (message, expected) in [
-            (
-                "Line 1 is 'a header=1'; header=1 fixes it",
-                "Line 1 is 'a header=1'; --header 1 fixes it",
-            ),
-            (
-                "Text; types=Pay (£):number helps",
-                "Text; --types 'Pay (£)':number helps",
-            ),
-            (
-                "Odd; set missing=? if that is so, types=a b:number, or types=a b:text.",
-                "Odd; set --missing '?' if that is so, --types 'a b':number, or --types 'a b':text.",
-            ),
-            (
-                "Odd; set quote=none, or quote=double.",
-                "Odd; set --quote none, or --quote double.",
-            ),
-            (
-                "sheet does not apply; remove it.",
-                "--sheet does not apply; remove it.",
-            ),
-        ] {
-            assert_eq!(with_flags(message), expected);
-        }
-    }
-
-    #[test]
     fn error_names_the_users_file() {
         assert_eq!(
             adapted("File \"job.py\", line 3", "score.py"),
             "File \"score.py\", line 3"
         );
         assert_eq!(adapted("at job.js:2:1", "Run of Monday"), "at job.js:2:1");
-        assert_eq!(
-            adapted("SyntaxError in line 2", "a.js"),
-            "a.js: SyntaxError in line 2"
-        );
         assert_eq!(
             adapted("boom\nat b.rs\njob.wasm:2:9", "b.wasm"),
             "boom\nat b.rs:2:9"

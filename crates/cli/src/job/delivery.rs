@@ -21,7 +21,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use datasets::export::JsonKind;
-use http_api::{ControlState, JobState, JobStatus, ResultLine, ResultsEnd, TaskView};
+use http_api::{ControlState, JobState, JobStatus, ProblemKind, ResultLine, ResultsEnd, TaskView};
 use sdk::{CallError, Client, Line, views};
 use serde_json::value::RawValue;
 use shared::job::OnShardError;
@@ -103,7 +103,9 @@ pub(crate) fn deliver(
                 stdout.write_all(bytes)
             });
             copied
-                .map_err(|error| table_failure(client, job, error.into(), None))?
+                .map_err(|error| {
+                    table_failure(client, job, &error, None).unwrap_or_else(|| error.into())
+                })?
                 .map_err(stdout_error)?;
             end
         }
@@ -566,41 +568,48 @@ fn download(
     let progress = Progress::new();
     let mut outage = Outage::default();
     let written = outage.retry(client, &progress, || {
-        let begun = part.keep(|_| false);
-        match begun {
+        let copied = match part.keep(|_| false) {
             Ok(()) => client.results(job, format, |bytes| part.write_all(bytes)),
             Err(error) => Ok(Err(error)),
-        }
+        };
+        let copied = copied.map(|written| written.map_err(unwritable));
+        copied.or_else(|error| {
+            table_failure(client, job, &error, Some(path))
+                .map(Err)
+                .ok_or(error)
+        })
     });
-    let written = match written {
-        Ok(written) => written,
-        Err(failure) => {
-            let _ = part.discard();
-            return Err(table_failure(client, job, failure, Some(path)));
-        }
-    };
-    written.map_err(unwritable)?;
+    if let Err(failure) = written.flatten() {
+        let _ = part.discard();
+        return Err(failure);
+    }
     conclude(part, path, &end).map_err(unwritable)?;
     Ok(end)
 }
 
-/// Replaces the server's advice to request another format with the command that does so.
-fn table_failure(client: &Client, job: &str, failure: Failure, path: Option<&Path>) -> Failure {
-    if let Failure::Message(text) = &failure
-        && let Some((problem, advice)) = text.rsplit_once("; ")
-        && let Some((_, format)) = advice.split_once("format=")
-        && let Some(format) = format.split(|it: char| !it.is_ascii_lowercase()).next()
-    {
-        let option = match path {
-            Some(path) => Destination::File(path.with_extension(format), Format::Ndjson).option(),
-            None => format!(" --format {format}"),
-        };
-        let server = settings::same_server(client.host());
-        return Failure::message(format!(
-            "{problem}. The results are kept: get them with `cluster results {job}{option}{server}`"
-        ));
-    }
-    failure
+/// If the results need another format, adds the command that gets them to the server's message.
+fn table_failure(
+    client: &Client,
+    job: &str,
+    error: &CallError,
+    path: Option<&Path>,
+) -> Option<Failure> {
+    let CallError::Rejected { kind, text, .. } = error else {
+        return None;
+    };
+    let format = match (*kind)? {
+        ProblemKind::NeedsCsv => "csv",
+        ProblemKind::NeedsNdjson => "ndjson",
+        ProblemKind::DoubtfulInput | ProblemKind::GridMismatch => return None,
+    };
+    let option = match path {
+        Some(path) => Destination::File(path.with_extension(format), Format::Ndjson).option(),
+        None => format!(" --format {format}"),
+    };
+    let (text, server) = (output::one_line(text), settings::same_server(client.host()));
+    Some(Failure::message(format!(
+        "{text} The results are kept: get them with `cluster results {job}{option}{server}`"
+    )))
 }
 
 /// Waits until the job has ended, and its results have passed the screening.

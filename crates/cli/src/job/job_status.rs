@@ -58,7 +58,7 @@ pub(crate) fn check_status(state: &JobState) -> Result<(), Failure> {
     };
     Err(Failure::WithReason(
         Reason::JobFailed,
-        failed(why, failure, state.unit()) + &hint,
+        advice::file_prefix(state, kind) + &failed(why, failure, state.unit()) + &hint,
     ))
 }
 

@@ -146,9 +146,11 @@ fn fetch_results(
     let run = state.envelope();
     let returned = job_status::check_status(&state);
     let returned = returned.and_then(|()| {
-        let value = run
-            .as_ref()
-            .map(|run| self::returned(run, &live.rest_of(&console_of(run))));
+        let value = run.as_ref().map(|run| {
+            let kind = run.error.as_ref().map_or_default(|it| it.failure_kind);
+            let file = advice::file_prefix(&state, kind);
+            self::returned(run, &live.rest_of(&console_of(run)), &file)
+        });
         value.transpose()
     });
     let is_complete = check_complete(&state);
@@ -351,8 +353,12 @@ pub(crate) fn console_of(run: &RunEnvelope) -> String {
 }
 
 /// Returns a single run's return value, or its error as a failure. Prints its notes on stderr, after `console`: those
-/// of its lines that have not been shown yet.
-pub(crate) fn returned<'r>(run: &'r RunEnvelope, console: &str) -> Result<&'r RawValue, Failure> {
+/// of its lines that have not been shown yet. `prefix` precedes the program's own error.
+pub(crate) fn returned<'r>(
+    run: &'r RunEnvelope,
+    console: &str,
+    prefix: &str,
+) -> Result<&'r RawValue, Failure> {
     if !console.is_empty() {
         output::err(console);
     }
@@ -387,7 +393,8 @@ pub(crate) fn returned<'r>(run: &'r RunEnvelope, console: &str) -> Result<&'r Ra
         Some(stack) => format!("{line}\n{stack}"),
         None => line,
     };
-    Err(Failure::WithReason(reason, text + &advice::note(kind)))
+    let note = advice::note(kind);
+    Err(Failure::WithReason(reason, format!("{prefix}{text}{note}")))
 }
 
 /// Formats JSON for printing: indented, unless parsing would round a number or the value is large.

@@ -81,7 +81,7 @@ pub(crate) fn run_first(
     let mut page = TrialPage::open(server, client)?;
     let (run, request) = page.run(client, &program.request, item.as_deref(), longest)?;
     drop(page);
-    let value = outcome::returned(&run, &outcome::console_of(&run))?;
+    let value = outcome::returned(&run, &outcome::console_of(&run), "")?;
     let what = if item.is_some() { "item" } else { "shard" };
     output::err(&format!(
         "The first {what}, run on this machine in {} ms, returned {}",

@@ -1,6 +1,6 @@
 //! The error type of all commands.
 
-use http_api::size_remedy;
+use http_api::{ProblemKind, size_remedy};
 use sdk::{CallError, HostError};
 
 use crate::terminal::output;
@@ -76,6 +76,15 @@ impl From<CallError> for Failure {
                 ));
                 Self::WithReason(Reason::KeyRejected, text + &hint)
             }
+            CallError::Rejected {
+                kind: Some(ProblemKind::GridMismatch),
+                ..
+            } => Self::usage(text),
+            CallError::Rejected {
+                kind: Some(ProblemKind::DoubtfulInput),
+                text,
+                ..
+            } => Self::Message(output::sanitized(&text).to_string()),
             CallError::Unreachable(_) => Self::WithReason(Reason::Unreachable, text),
             CallError::Rejected { status, .. } if status == 404 && text == "Not found." => {
                 let hint = "the server has nothing at this address; `cluster doctor` with the same --host shows why";

@@ -231,13 +231,7 @@ pub(crate) fn result_text(result: &RawValue) -> String {
 
 /// Quotes a word for this system's shell, if it needs that.
 pub(crate) fn shell_quoted(word: &str) -> String {
-    let is_plain =
-        |it: char| it.is_alphanumeric() || "._-+=:,@%".contains(it) || std::path::is_separator(it);
-    match word.chars().all(is_plain) {
-        true => word.to_owned(),
-        false if cfg!(windows) => format!("\"{}\"", word.replace('"', "\"\"")),
-        false => format!("'{}'", word.replace('\'', r"'\''")),
-    }
+    http_api::OptionStyle::LOCAL_FLAGS.quoted(word)
 }
 
 #[cfg(test)]

@@ -298,7 +298,7 @@ fn map_uploads_input_and_survives_a_broken_results_stream() {
     let read = &server.requests("post /api/datasets")[0];
     assert_eq!(
         read.line,
-        "post /api/datasets?name=in%2ecsv&types=zip%3atext"
+        "post /api/datasets?advice=flags&name=in%2ecsv&types=zip%3atext"
     );
     let pieces: Value = serde_json::from_slice(&read.body).unwrap();
     assert_eq!(
@@ -822,9 +822,10 @@ fn several_inputs_are_concatenated_in_order_without_the_malformed_one() {
             line if line.contains("/items?") => {
                 Reply::Json(200, json!({"items": [*last], "next": null}).to_string())
             }
-            line if line.starts_with("post /api/datasets") && *last == "bad.csv" => {
-                Reply::Json(400, r#"{"error":"Line 2 is odd; set quote=none."}"#.into())
-            }
+            line if line.starts_with("post /api/datasets") && *last == "bad.csv" => Reply::Json(
+                400,
+                r#"{"error":"Line 2 is odd; set --quote none."}"#.into(),
+            ),
             _ => succeeding(request),
         }
     });
@@ -872,7 +873,11 @@ fn a_table_that_cannot_be_written_names_the_command_that_works() {
     let server = Routes::new(|request| match request.line.ends_with("format=xlsx") {
         true => Reply::Json(
             400,
-            r#"{"error":"A text is too long; use format=csv."}"#.into(),
+            json!({
+                "error": "A text is too long.", "type": "urn:cluster:problem:needs-csv",
+                "title": "Bad request", "status": 400, "detail": "A text is too long.",
+            })
+            .to_string(),
         ),
         false => mapping(request),
     });

@@ -1,8 +1,9 @@
 //! The wording of doubts about a column. Each names a line, and the options that settle it.
 
-use http_api::{ColumnType, Doubt};
+use http_api::{ColumnType, Doubt, DoubtKind, OptionStyle};
 
 use super::classify::{classify, is_mark_word, may_be_missing};
+use super::header::Layout;
 use super::row::Row;
 use crate::error::excerpt;
 
@@ -70,6 +71,7 @@ impl FirstRow {
 pub(super) fn of_columns<'c>(
     columns: impl Iterator<Item = (&'c String, &'c (Example, Cause))>,
     start: Option<(u64, FirstRow)>,
+    style: OptionStyle,
 ) -> Vec<Doubt> {
     let start = start.filter(|(_, row)| row.is_text);
     let doubtful = columns.map(|(name, (cell, cause))| {
@@ -87,11 +89,25 @@ pub(super) fn of_columns<'c>(
         });
         odd.count() >= row.filled.min(2)
     });
-    let word = |(name, cell, cause, header): (&String, &Example, _, _)| match header {
-        Some(header) if has_units && !is_mark_word(cell.text.as_bytes()) => {
-            about_units(name, cell, header)
+    let word = |(name, cell, cause, header): (&String, &Example, _, Option<u64>)| {
+        let Some(header) = header else {
+            return Doubt::new(Some(name), about(name, cell, cause, None, style));
+        };
+        let header = format!("{header}-{}", cell.line);
+        // A row of units is an item too many, so it concerns every program.
+        let is_unit = has_units && !is_mark_word(cell.text.as_bytes());
+        let message = |header| match is_unit {
+            true => about_units(name, cell, header, style),
+            false => about(name, cell, cause, header, style),
+        };
+        Doubt {
+            column: (!is_unit).then(|| name.clone()),
+            message: message(Some(&header)),
+            kind: Some(DoubtKind::Units {
+                other_message: message(None),
+                header: header.clone(),
+            }),
         }
-        _ => about(name, cell, cause, header),
     };
     let mut doubts = Vec::from_iter(doubtful.into_iter().map(word));
     // One message is enough for the row of units.
@@ -100,10 +116,17 @@ pub(super) fn of_columns<'c>(
     doubts
 }
 
-/// Words a doubt. `header` is the header's line if the cell's row could be a row of units below it.
-fn about(column: &str, cell: &Example, cause: Cause, header: Option<u64>) -> Doubt {
+/// Words a doubt. `header` is the option's value that leaves out the cell's row, if that could have units.
+fn about(
+    column: &str,
+    cell: &Example,
+    cause: Cause,
+    header: Option<&str>,
+    style: OptionStyle,
+) -> String {
     let Example { line, text } = cell;
-    let set = |kind: &str| format!("types={column}:{kind}");
+    let set = |kind: &str| style.column_type(column, kind);
+    let missing = style.option("missing", text);
     let or_text = format!("or {} if the column is text", set("text"));
     let (problem, advice) = match cause {
         Cause::OddCell { kind, fits } => {
@@ -115,10 +138,10 @@ fn about(column: &str, cell: &Example, cause: Cause, header: Option<u64>) -> Dou
                 }
                 true => format!("set {} to read such cells too", set(&kind.to_string())),
                 false if has_value => "correct it".into(),
-                false => format!("correct it, set missing={text} if that marks a missing value"),
+                false => format!("correct it, set {missing} if that marks a missing value"),
             };
             if let Some(header) = header {
-                advice += &format!(", header={header}-{line} if the row has units");
+                advice += &format!(", {} if the row has units", style.option("header", header));
             }
             (
                 format!("whose other cells are {kind}s"),
@@ -166,62 +189,70 @@ fn about(column: &str, cell: &Example, cause: Cause, header: Option<u64>) -> Dou
             format!("set {} to convert it, {or_text}", set(&kind.to_string())),
         ),
         Cause::Formula => {
-            let message = format!(
+            return format!(
                 "Line {line} has a formula without a saved value in column '{column}'; open and save the workbook in a \
-                 spreadsheet program, or set missing={text} if that cell may be null"
+                 spreadsheet program, or set {missing} if that cell may be null"
             );
-            return in_column(column, message);
         }
     };
-    let message = format!("Line {line} has '{text}' in column '{column}', {problem}; {advice}");
-    in_column(column, message)
+    format!("Line {line} has '{text}' in column '{column}', {problem}; {advice}")
 }
 
-/// A row of units is an item too many, so it concerns every program.
-fn about_units(column: &str, cell: &Example, header: u64) -> Doubt {
+fn about_units(column: &str, cell: &Example, header: Option<&str>, style: OptionStyle) -> String {
     let Example { line, text } = cell;
-    Doubt {
-        column: None,
-        message: format!(
-            "Line {line} seems to be a row of units, such as '{text}' in column '{column}'; set header={header}-{line} \
-             to leave it out, missing={text} if that marks a missing value, or types={column}:text if the column is text"
-        ),
-    }
+    let first_choice = match header {
+        Some(header) => format!("set {} to leave it out,", style.option("header", header)),
+        None => "delete that line, set".into(),
+    };
+    format!(
+        "Line {line} seems to be a row of units, such as '{text}' in column '{column}'; {first_choice} {} if that marks \
+         a missing value, or {} if the column is text",
+        style.option("missing", text),
+        style.column_type(column, "text")
+    )
 }
 
-/// The start of the doubt about lines that `totals` names in vain. Among several files, they may be meant for another.
-pub const UNLABELLED_TOTALS: &str = "The list of totals names what has no label of totals";
+pub(super) fn about_lost_item(line: u64, layout: &Layout, style: OptionStyle) -> Doubt {
+    let first = layout.header_line.unwrap_or(1);
+    let message = format!(
+        "Line {line} has values, so an item would be lost with the header's lines; set {} if the items begin there, or \
+         {} if none of those lines is an item",
+        match line - 1 {
+            above if above > first => style.option("header", format!("{first}-{above}")),
+            _ => style.option("header", first),
+        },
+        style.option("header", format!("{first}-{}:skip", layout.last_line))
+    );
+    Doubt::new(None, message)
+}
 
 pub(super) fn about_unlabelled(lines: &str) -> Doubt {
     Doubt {
         column: None,
         message: format!(
-            "{UNLABELLED_TOTALS}, and would stay an item: {lines}; correct the list, or delete such rows from the file"
+            "The list of totals names what has no label of totals, and would stay an item: {lines}; correct the list, \
+             or delete such rows from the file"
         ),
+        kind: Some(DoubtKind::UnlabelledTotals),
     }
 }
 
-pub(super) fn about_merged(column: &str, line: u64) -> Doubt {
+pub(super) fn about_merged(column: &str, line: u64, style: OptionStyle) -> Doubt {
+    let [fill, empty] = ["fill", "empty"].map(|it| style.option("merged", it));
     let message = format!(
-        "Line {line} has a merged cell in column '{column}'; set merged=fill to repeat its value in each cell, or \
-         merged=empty to have it only in the first"
+        "Line {line} has a merged cell in column '{column}'; set {fill} to repeat its value in each cell, or {empty} \
+         to have it only in the first"
     );
-    in_column(column, message)
+    Doubt::new(Some(column), message)
 }
 
-pub(super) fn about_hidden(column: &str) -> Doubt {
+pub(super) fn about_hidden(column: &str, style: OptionStyle) -> Doubt {
+    let [skip, text] = ["skip", "text"].map(|it| style.column_type(column, it));
     let message = format!(
-        "The column '{column}' is hidden, and was left out because volunteers could read it; set types={column}:skip \
-         to confirm that, or send it with its type, as in types={column}:text"
+        "The column '{column}' is hidden, and was left out because volunteers could read it; set {skip} to confirm \
+         that, or send it with its type, as in {text}"
     );
-    in_column(column, message)
-}
-
-fn in_column(column: &str, message: String) -> Doubt {
-    Doubt {
-        column: Some(column.to_owned()),
-        message,
-    }
+    Doubt::new(Some(column), message)
 }
 
 /// Bounds the list. The last doubt that remains stands for those that are dropped, so it concerns every program.

@@ -8,14 +8,11 @@ use super::dialect::most_common;
 use super::row::{Cell, Kind, Row};
 use super::shape;
 use crate::error::{DatasetError, counted, excerpt};
-use crate::options::Header;
+use crate::options::{Header, Options};
 
 /// Number of rows searched for the header; fewer if they exceed [`HEAD_BYTES`].
 pub(super) const HEAD_ROWS: usize = 200;
 pub(super) const HEAD_BYTES: usize = 4 * 1024 * 1024;
-
-/// The start of the note about a line that `header` skips although it could be an item.
-pub const VALUES_IN_HEADER: &str = "The header includes a line with values";
 
 /// A copy of a row that outlives the read buffer.
 #[derive(Debug)]
@@ -57,8 +54,13 @@ impl OwnedRow {
         cell.map_or(0, |cell| classify(self.text(column), cell.kind).readings)
     }
 
-    fn has_value(&self) -> bool {
-        (0..self.cells.len()).any(|it| self.readings(it) != 0 || is_placeholder(self.text(it)))
+    /// Whether the row has a value. A placeholder such as `NA` counts too, unless the row has a word above values.
+    fn may_be_item(&self, below: &[Self]) -> bool {
+        let columns = || (0..self.cells.len()).filter(|it| self.is_filled(*it));
+        let is_missing = |column: usize| is_placeholder(self.text(column));
+        let has_values = |column| below.first().is_some_and(|it| it.readings(column) != 0);
+        columns().any(|it| self.readings(it) != 0)
+            || columns().any(is_missing) && !columns().any(|it| !is_missing(it) && has_values(it))
     }
 
     fn unclear(&self) -> DatasetError {
@@ -89,6 +91,8 @@ pub(super) struct Layout {
     pub(super) last_line: u64,
     /// The line with the names, if there is one.
     pub(super) header_line: Option<u64>,
+    /// A line that the `header` option leaves out, although it may be an item.
+    pub(super) lost_item: Option<u64>,
     pub(super) names: Vec<String>,
     /// For each column, whether its name was generated.
     pub(super) is_unnamed: Vec<bool>,
@@ -98,7 +102,7 @@ pub(super) struct Layout {
 /// Finds the header in the first rows of a table. With `has_short_rows`, rows may omit trailing empty cells.
 pub(super) fn find(
     head: &[OwnedRow],
-    requested: Header,
+    options: &Options,
     has_short_rows: bool,
 ) -> Result<Layout, DatasetError> {
     let widths: Vec<usize> = head.iter().map(|row| row.cells.len()).collect();
@@ -108,20 +112,24 @@ pub(super) fn find(
         false => most_common(widths).map_or(0, |(width, _)| width),
     };
     let mut notes = Vec::new();
-    let row = match requested {
+    let row = match options.header {
         Header::None => return Ok(unnamed(width, 0, notes)),
-        Header::Lines { first, last } => {
+        Header::Lines {
+            first,
+            last,
+            may_skip_values,
+        } => {
             let found = head.iter().find(|row| row.line == first);
             let row = found.ok_or(DatasetError::NoHeader {
                 line: first,
                 searched: HEAD_ROWS,
             })?;
             let mut skipped = head.iter().filter(|it| first < it.line && it.line <= last);
-            if let Some(OwnedRow { line, .. }) = skipped.find(|it| it.has_value()) {
-                notes.push(format!("{VALUES_IN_HEADER}, so line {line} is not an item"));
-            }
+            let below = &head[head.partition_point(|it| it.line <= last)..];
+            let item = skipped.find(|it| !may_skip_values && it.may_be_item(below));
             return Ok(Layout {
                 last_line: last,
+                lost_item: item.map(|it| it.line),
                 ..named(row, width.max(row.cells.len()), notes)
             });
         }
@@ -178,8 +186,9 @@ pub(super) fn find(
                 Role::Unclear => return Err(row.unclear()),
                 Role::Values => {
                     notes.push(format!(
-                        "Line {0} has values, not names, so it is an item; header={0} makes it the header",
-                        row.line
+                        "Line {} has values, not names, so it is an item; {} makes it the header",
+                        row.line,
+                        options.style.option("header", row.line)
                     ));
                     return Ok(unnamed(width, row.line - 1, notes));
                 }
@@ -349,6 +358,7 @@ fn unnamed(width: usize, last_line: u64, notes: Vec<String>) -> Layout {
     Layout {
         last_line,
         header_line: None,
+        lost_item: None,
         names: (1..=width).map(generated_name).collect(),
         is_unnamed: vec![true; width],
         notes,
@@ -380,6 +390,7 @@ fn named(header: &OwnedRow, width: usize, mut notes: Vec<String>) -> Layout {
     Layout {
         last_line: header.line,
         header_line: Some(header.line),
+        lost_item: None,
         names: given,
         is_unnamed: written.iter().map(String::is_empty).collect(),
         notes,

@@ -1,6 +1,6 @@
 //! Column type inference. A column that is not clearly of one type stays text, and may get a doubt.
 
-use http_api::ColumnType;
+use http_api::{ColumnType, OptionStyle};
 
 use super::candidates::{
     AMBIGUOUS_COMMA, AMBIGUOUS_DATE, AMBIGUOUS_POINT, BOOLEAN, COMMA, Candidates, DAY_FIRST,
@@ -218,7 +218,12 @@ impl Inference {
     }
 
     /// Decides the column's type, and adds any warnings for the user to `notes`.
-    pub(super) fn finish(self, notation: Notation, notes: &mut Vec<String>) -> Inferred {
+    pub(super) fn finish(
+        self,
+        notation: Notation,
+        style: OptionStyle,
+        notes: &mut Vec<String>,
+    ) -> Inferred {
         let (form, doubt) = match self.form(notation) {
             Ok(form) => (form, None),
             Err(doubt) => (Form::Text, doubt),
@@ -227,11 +232,10 @@ impl Inference {
         let has_missing =
             self.missing > 0 && (self.requested.is_some() || !matches!(form, Form::Text));
         if has_missing && let Some(Example { text, .. }) = &self.first_missing {
-            let advice = self
-                .requested
-                .map_or(format!("; types={name}:text keeps the text"), |_| {
-                    String::new()
-                });
+            let advice = match self.requested {
+                None => format!("; {} keeps the text", style.column_type(name, "text")),
+                Some(_) => String::new(),
+            };
             notes.push(format!(
                 "Column '{name}' has {} without a value, such as '{text}', which became null{advice}",
                 counted(self.missing, "cell")

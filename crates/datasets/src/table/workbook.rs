@@ -7,6 +7,7 @@ use std::rc::Rc;
 use calamine::{
     DataRef, Dimensions, ExcelDateTime, Reader, SheetType, SheetVisible, Xlsx, XlsxError,
 };
+use http_api::OptionStyle;
 use shared::limits::{MAX_SHEET_ROWS, MAX_WORKBOOK_BYTES};
 use zip::ZipArchive;
 use zip::result::ZipError;
@@ -98,6 +99,7 @@ impl Workbook {
     pub(super) fn sheet(
         &mut self,
         requested: Option<&str>,
+        style: OptionStyle,
     ) -> Result<(Sheet<'_>, Option<String>), DatasetError> {
         let sheets = self.book.sheets_metadata().iter();
         let sheets = sheets.filter(|sheet| sheet.typ == SheetType::WorkSheet);
@@ -158,7 +160,8 @@ impl Workbook {
         };
         let note = (requested.is_none() && filled.len() > 1).then(|| {
             format!(
-                "Only the sheet '{name}' was read; set sheet=NAME to choose another: {}",
+                "Only the sheet '{name}' was read; set {} to choose another: {}",
+                style.option("sheet", "NAME"),
                 names(name)
             )
         });

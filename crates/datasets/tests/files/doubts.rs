@@ -141,6 +141,44 @@ fn row_of_units_concerns_every_program() {
 }
 
 #[test]
+fn header_skips_a_line_with_values_only_on_purpose() {
+    for second in ["rail,5", "rail,NA"] {
+        let file = format!("part,width\n{second}\npost,20\n");
+        let doubts = read(&file, &[("header", "1-2")]).unwrap().1.doubts;
+        let advice = "header=1 if the items begin there, or header=1-2:skip";
+        assert!(doubts[0].column.is_none() && doubts[0].message.contains(advice));
+        assert_eq!(values(&file, &["header=1-2:skip"]), "20");
+    }
+    assert_eq!(
+        values("part,width\nNA,mm\npost,20\n", &["header=1-2"]),
+        "20"
+    );
+}
+
+#[test]
+fn advice_is_spelt_as_its_reader_asks_and_cells_are_left_alone() {
+    let file = "Pay (£)\n1\nit's; header=x\n2\n3\n";
+    for (style, advice) in [
+        ("query", "set missing=it's; header=x if"),
+        ("flags", r"set --missing 'it'\''s; header=x' if"),
+        ("flags", "or --types 'Pay (£):text' if"),
+        ("windows-flags", "or --types \"Pay (£):text\" if"),
+    ] {
+        let query = [("advice", style), ("format", "csv"), ("delimiter", ",")];
+        let message = &read(file, &query).unwrap().1.doubts[0].message;
+        assert!(message.contains(advice), "{message}");
+    }
+    for (file, option, expected) in [
+        ("a,b\n1,2\n", ("sheet", "x"), "--sheet does not apply"),
+        ("a,b\n1,2\n", ("header", "0"), "--header cannot be"),
+        ("a,b\n1,\"2\n", ("format", "csv"), "set --quote none"),
+    ] {
+        let error = read(file, &[("advice", "flags"), option]).unwrap_err();
+        assert!(error.to_string().contains(expected), "{error}");
+    }
+}
+
+#[test]
 fn lines_of_numbers_are_numbers_unless_lines_are_requested() {
     assert_eq!(values("1\n+2.5\n\nNaN\n", &["name=seq.txt"]), "1 2.5 null");
     assert_eq!(values("1\n2\n", &["format=lines"]), r#""1" "2""#);

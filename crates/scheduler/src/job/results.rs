@@ -1,6 +1,6 @@
 //! Result handling for a job: fold it, retry the shard or end the job, and choose the worker's disposition.
 
-use http_api::{ItemError, ShardError, ShardFailure};
+use http_api::{ItemError, ShardError, ShardFailure, Unreduced};
 use shared::ids::{AttemptId, ShardIndex, WorkerId, WorkerSessionId};
 use shared::job::OnShardError;
 use shared::limits::MAX_SHARD_ATTEMPTS;
@@ -104,7 +104,10 @@ impl Job {
         self.has_returned |= result.has_returned();
         self.compare_browsers(slot.shard, from, &result);
         let is_retried = match self.compile_error(&result) {
-            Some(error) => !self.believes_compile_error(&error, (from, held), active),
+            Some(error) => {
+                let failure = ShardFailure::of_kind(slot.shard, result.failure_kind());
+                !self.believes_compile_error((failure, error), (from, held), active)
+            }
             None => self.shall_retry(slot, attempt, &result, from, active),
         };
         self.track_crashes(worker, slot.shard, &result, active);
@@ -396,7 +399,7 @@ impl Job {
     /// browser or an attacker who wants to end the job; either way that worker gets no more of the job.
     fn believes_compile_error(
         &mut self,
-        error: &str,
+        error: (ShardFailure, String),
         (ResultSource { worker, device, .. }, held): (ResultSource<'_>, u32),
         active: &Active,
     ) -> bool {
@@ -404,7 +407,7 @@ impl Job {
         if self.exclusions.verifiers.is_some() {
             return !self.exclusions.needs_verifier(device);
         }
-        self.compile_error.get_or_insert_with(|| error.to_owned());
+        self.compile_error.get_or_insert_with(|| Box::new(error));
         let known = &self.uncompiled;
         let is_new = device.is_apart_from(known)
             || (known.len() < MAX_SHARD_ATTEMPTS && device.is_new_to(known));
@@ -444,7 +447,8 @@ impl Job {
             && self.candidates(active).believe(&self.uncompiled, &[])
             && let Some(error) = self.compile_error.take()
         {
-            self.end(JobEnd::Failed(error));
+            let (failure, error) = *error;
+            self.end_for(failure, error);
         }
     }
 
@@ -541,16 +545,7 @@ impl Job {
             }
             Err(error) => {
                 self.contribution(worker).failed += 1;
-                let cause = why_it_failed(&error, shard, &result);
-                let lacks_number = matches!(error, ReduceError::NotNumeric { .. });
-                let failure = match (result.has_returned(), lacks_number) {
-                    (false, _) => ShardFailure {
-                        message: Some(message_with_line(&result)),
-                        ..ShardFailure::of(shard, &result)
-                    },
-                    (true, true) => ShardFailure::of_kind(shard, FailureKind::NotNumeric),
-                    (true, false) => ShardFailure::of_kind(shard, FailureKind::Other),
-                };
+                let (failure, cause) = why_it_failed(&error, shard, &result);
                 self.end_for(failure, format!("reducer_error:{error}{cause}"));
             }
         }
@@ -642,26 +637,44 @@ pub(super) fn given_up(shard: u64, cause: &str) -> String {
     )
 }
 
-/// Details about the shard's result, appended to a reducer error.
-fn why_it_failed(error: &ReduceError, shard: u64, result: &ShardResult) -> String {
-    if result.has_returned() {
-        let is_bad_value = matches!(
-            error,
-            ReduceError::NotNumeric { .. }
-                | ReduceError::Infinite { .. }
-                | ReduceError::Mixed { .. }
-                | ReduceError::Value(_)
-        );
-        return match is_bad_value {
-            true => format!(
-                " Shard {shard} returned {}. The job's `reducer` names the fields that count.",
-                result.summary()
-            ),
-            false => String::new(),
+/// Returns the failure behind a reducer error, and the details that the job's `error` appends to it.
+fn why_it_failed(error: &ReduceError, shard: u64, result: &ShardResult) -> (ShardFailure, String) {
+    if !result.has_returned() {
+        let (code, message) = (result.status.exit_code(), message_with_line(result));
+        let cause = format!(" Shard {shard} had failed with exit code {code}: {message}");
+        let failure = ShardFailure {
+            message: Some(message),
+            ..ShardFailure::of(shard, result)
         };
+        return (failure, cause);
     }
-    let (code, message) = (result.status.exit_code(), message_with_line(result));
-    format!(" Shard {shard} had failed with exit code {code}: {message}")
+    let kind = match matches!(error, ReduceError::NotNumeric { .. }) {
+        true => FailureKind::NotNumeric,
+        false => FailureKind::Other,
+    };
+    let is_bad_value = matches!(
+        error,
+        ReduceError::NotNumeric { .. }
+            | ReduceError::Infinite { .. }
+            | ReduceError::Mixed { .. }
+            | ReduceError::Value(_)
+    );
+    let unreduced = is_bad_value.then(|| Unreduced {
+        reason: error.to_string(),
+        value: result.summary().to_string(),
+    });
+    let cause = unreduced
+        .as_ref()
+        .map_or_default(|Unreduced { value, .. }| {
+            format!(
+                " Shard {shard} returned {value}. The job's `reducer` names the fields that count."
+            )
+        });
+    let failure = ShardFailure {
+        unreduced,
+        ..ShardFailure::of_kind(shard, kind)
+    };
+    (failure, cause)
 }
 
 fn message_with_line(result: &ShardResult) -> String {

@@ -31,7 +31,7 @@ pub enum BlobError {
     },
     /// The upload cannot be parsed as a dataset.
     #[error(transparent)]
-    Dataset(datasets::DatasetError),
+    Dataset(datasets::ReadError),
     #[error(transparent)]
     Store(#[from] StoreError),
     #[error("the disk cannot be used: {0}")]
@@ -50,9 +50,9 @@ impl From<BlobError> for io::Error {
     }
 }
 
-impl From<datasets::DatasetError> for BlobError {
-    fn from(error: datasets::DatasetError) -> Self {
-        if let datasets::DatasetError::Io(error) = error {
+impl From<datasets::ReadError> for BlobError {
+    fn from(error: datasets::ReadError) -> Self {
+        if let datasets::DatasetError::Io(error) = error.cause {
             error.into()
         } else {
             Self::Dataset(error)

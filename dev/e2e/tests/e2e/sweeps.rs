@@ -243,6 +243,7 @@ async fn mistakes_are_reported_and_finished_results_are_kept() -> Result<()> {
     for (input, code, words) in [
         ("@a.csv @b.csv", 1, "delete that line"),
         ("@a.csv @b.csv --header 1-2", 1, "an item would be lost"),
+        ("@a.csv --header 1-2", 1, "--header 1-2:skip"),
         ("@b.csv @b.csv", 1, "--header 1-2"),
         ("@b.csv --header 1-2", 0, r#""value":5"#),
     ] {

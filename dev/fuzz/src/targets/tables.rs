@@ -54,7 +54,7 @@ pub(super) fn read(query: &str, bytes: &[u8]) {
     });
     match read {
         Ok(summary) => assert_eq!(summary.items, items.0),
-        Err(error) => assert!(!error.is_io(), "{error}"),
+        Err(error) => assert!(!error.cause.is_io(), "{error}"),
     }
 }
 

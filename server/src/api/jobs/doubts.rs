@@ -4,12 +4,15 @@
 
 use std::collections::BTreeSet;
 
-use http_api::DatasetView;
 use http_api::program_reads::{Use, is_in_word, item_use};
+use http_api::{DatasetView, ProblemKind};
 use serde_json::Value;
 use shared::language::Language;
 
 use crate::http::problem::ApiError;
+
+/// The most doubts in a refusal.
+const MAX_LISTED: usize = 10;
 
 /// `body` is the submission, and `code` the source of a program that is not compiled.
 pub(super) fn check(
@@ -44,13 +47,18 @@ pub(super) fn check(
     };
     let reducer = body["reducer"].to_string();
     let is_reduced = |column: &str| reducer.contains(&Value::from(column).to_string());
-    let found = dataset.doubts.iter().find(|doubt| {
+    let found = dataset.doubts.iter().filter(|doubt| {
         let column = doubt.column.as_deref();
         column.is_none_or(|it| may_use_any || names(it) || is_reduced(it))
     });
-    found.map_or(Ok(()), |doubt| {
-        Err(ApiError::BadRequest(format!("{}.", doubt.message)))
-    })
+    let lines = Vec::from_iter(found.take(MAX_LISTED).map(|it| format!("{}.", it.message)));
+    match lines.is_empty() {
+        true => Ok(()),
+        false => Err(ApiError::Refused(
+            ProblemKind::DoubtfulInput,
+            lines.join("\n"),
+        )),
+    }
 }
 
 /// A dataset that was joined from several tables lists no columns.

@@ -4,7 +4,7 @@
 //! has that name from another source, or takes a name that has no source.
 
 use http_api::program_reads::{Use, arguments_use, is_in_word, item_use};
-use http_api::{DataFormat, DatasetView};
+use http_api::{DataFormat, DatasetView, ProblemKind};
 use serde_json::Value;
 use shared::language::Language;
 
@@ -52,7 +52,9 @@ pub(super) fn check_grid(
     }
     let names = Vec::from_iter(dataset.columns.iter().map(|it| it.name.clone()));
     let mistake = find_mistake(&names, &body["args"], language, code);
-    mistake.map_or(Ok(()), |message| Err(ApiError::BadRequest(message)))
+    mistake.map_or(Ok(()), |message| {
+        Err(ApiError::Refused(ProblemKind::GridMismatch, message))
+    })
 }
 
 fn find_mistake(names: &[String], args: &Value, language: Language, code: &str) -> Option<String> {

@@ -384,7 +384,7 @@ def _store_data(api: ApiClient, parts: Iterator[bytes], reading: Mapping[str, st
         response["items"],
         response.get("columns") or (),
         response.get("sample") or (),
-        response.get("notes") or (),
+        [*(doubt["message"] for doubt in response.get("doubts", ())), *response.get("notes", ())],
         response,
     )
 

@@ -4,15 +4,15 @@
 //! here. A row is left out only for a known heading or label, and always with a note: a spare key does less harm than
 //! a student without one.
 
+use std::collections::BTreeSet;
 use std::fs::File;
 use std::path::Path;
 
-use datasets::{CellType, DatasetError, Header, Options, Totals};
-use http_api::{DataFormat, DatasetSummary};
+use datasets::{CellType, DatasetError, Header, Options, ReadError, Totals};
+use http_api::{DataFormat, DatasetSummary, OptionStyle};
 use serde_json::Value;
 
 use super::gradebook;
-use crate::job::advice;
 use crate::job::input::local_table;
 use crate::terminal::failure::Failure;
 use crate::terminal::output;
@@ -72,10 +72,7 @@ impl NameListArgs {
 
     fn names(&self, path: &Path) -> Result<(Vec<String>, Vec<String>), String> {
         let file = File::open(path).map_err(|error| error.to_string())?;
-        let (rows, notes) = self
-            .rows(&file)
-            .map_err(|error| with_own_flags(&error.to_string()))?;
-        let mut notes = Vec::from_iter(notes.iter().map(|it| with_own_flags(it)));
+        let (rows, mut notes) = self.rows(&file).map_err(|error| with_own_flags(&error))?;
         let Selection { headings, columns } = self.select(&rows)?;
         let name_in = |row: &Row| {
             let parts = columns.iter().map(|at| row[*at].as_str());
@@ -118,8 +115,14 @@ impl NameListArgs {
     }
 
     /// Returns the rows that are not empty, all of one width and with their cells as text, and the reader's notes.
-    fn rows(&self, file: &File) -> Result<(Vec<Row>, Vec<String>), DatasetError> {
-        let given = [("sheet", &self.sheet), ("encoding", &self.encoding)].into_iter();
+    fn rows(&self, file: &File) -> Result<(Vec<Row>, Vec<String>), ReadError> {
+        let style = Some(OptionStyle::LOCAL_FLAGS.to_string());
+        let given = [
+            ("advice", &style),
+            ("sheet", &self.sheet),
+            ("encoding", &self.encoding),
+        ]
+        .into_iter();
         let given = given.filter_map(|(name, value)| Some((name, value.as_deref()?)));
         let plain = Options::from_query(given, Options::default().max_item_bytes)?;
         let mut table = Options {
@@ -157,7 +160,11 @@ impl NameListArgs {
                 return Ok((lines, summary.notes));
             }
         }
-        Ok((rows, summary.notes))
+        let doubted = BTreeSet::from_iter(summary.doubts.into_iter().filter_map(|it| it.column));
+        let doubted = doubted.iter().map(|column| {
+            format!("{column} is hidden, or has merged cells or formulas without values; check the names")
+        });
+        Ok((rows, doubted.chain(summary.notes).collect()))
     }
 
     fn select(&self, rows: &[Row]) -> Result<Selection, String> {
@@ -220,7 +227,7 @@ impl NameListArgs {
     }
 }
 
-fn read(file: &File, options: &Options) -> Result<(Vec<Row>, DatasetSummary), DatasetError> {
+fn read(file: &File, options: &Options) -> Result<(Vec<Row>, DatasetSummary), ReadError> {
     let text = |cell: &Value| cell.as_str().unwrap_or_default().trim().to_owned();
     let mut rows: Vec<Row> = Vec::new();
     let summary = local_table::read(file, options, |json| {
@@ -260,17 +267,26 @@ fn is_name_heading(cell: &str) -> bool {
     folded(cell).ends_with("name")
 }
 
-/// Adapts a reader's message. Its advice is replaced if that needs an option which this command lacks.
-fn with_own_flags(message: &str) -> String {
-    let message = advice::with_flags(message);
-    let is_foreign =
-        |word: &str| word.starts_with("--") && !["--sheet", "--encoding"].contains(&word);
-    match message.rsplit_once("; ") {
-        _ if !message.split(' ').any(is_foreign) => message,
-        Some((problem, _)) if !problem.starts_with("--") => {
-            format!("{problem}; correct that in the file")
+/// Words a reader's error. Its advice is replaced if that needs an option which this command lacks.
+#[expect(
+    clippy::wildcard_enum_match_arm,
+    reason = "the advice for most errors needs no option"
+)]
+fn with_own_flags(error: &ReadError) -> String {
+    match &error.cause {
+        DatasetError::Binary
+        | DatasetError::Encoding { .. }
+        | DatasetError::HiddenSheets { .. }
+        | DatasetError::SeveralSheets { .. }
+        | DatasetError::NotApplicable {
+            option: "sheet" | "encoding",
+            ..
+        } => error.to_string(),
+        DatasetError::NotApplicable { .. } => {
+            "it is neither lines of text, nor CSV, nor XLSX".into()
         }
-        Some(_) | None => "it is neither lines of text, nor CSV, nor XLSX".into(),
+        cause if error.advice().is_some() => format!("{cause}; correct that in the file"),
+        _ => error.to_string(),
     }
 }
 

@@ -78,6 +78,7 @@ impl InputArgs {
         Ok(ReadOptions {
             format: format
                 .map_err(|error| Failure::usage(format!("--format {error}, {FILES_FORMAT}")))?,
+            advice: None,
             name: None,
             types: (!self.types.is_empty()).then(|| self.types.join(",")),
             header: self.header.clone(),

@@ -3,8 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-use datasets::{UNLABELLED_TOTALS, VALUES_IN_HEADER};
-use http_api::{Column, ColumnType, DataFormat, Doubt};
+use http_api::{Column, ColumnType, DataFormat, Doubt, DoubtKind, OptionStyle};
 
 use crate::terminal::output;
 
@@ -18,20 +17,11 @@ pub(super) struct JoinedTables {
     /// The type of each column, from the first file that has values in it.
     types: BTreeMap<String, (ColumnType, PathBuf)>,
     /// The first doubt about each column.
-    doubts: BTreeMap<Option<String>, String>,
+    doubts: BTreeMap<Option<String>, Doubt>,
     /// For each file, the lines that its doubts advise as the header, such as `1-2`.
     advised_headers: Vec<Option<String>>,
-    /// The first file in which `--header` skips a line with values, and the first in which it does not.
-    with_skipped_values: Option<PathBuf>,
-    without_skipped_values: Option<PathBuf>,
     /// The doubts about lines that `--totals` names, and that are items in their file.
-    unlabelled: Vec<String>,
-}
-
-/// Returns the value of the `header` option in the advice of a doubt.
-fn advised_header(message: &str) -> Option<&str> {
-    let (_, advice) = message.rsplit_once("; ")?;
-    advice.split_once(" header=")?.1.split(' ').next()
+    unlabelled: Vec<Doubt>,
 }
 
 impl JoinedTables {
@@ -48,23 +38,26 @@ impl JoinedTables {
         format: DataFormat,
         columns: &[Column],
         doubts: &[Doubt],
-        notes: &[String],
     ) {
-        for Doubt { column, message } in doubts {
-            let located = format!("{}: {message}", path.display());
-            if message.starts_with(UNLABELLED_TOTALS) {
-                self.unlabelled.push(located);
+        let locate = |message: &mut String| *message = format!("{}: {message}", path.display());
+        let mut advised = None;
+        for mut doubt in doubts.iter().cloned() {
+            locate(&mut doubt.message);
+            if let Some(DoubtKind::Units {
+                header,
+                other_message,
+            }) = &mut doubt.kind
+            {
+                locate(other_message);
+                advised = Some(header.clone());
+            }
+            if doubt.kind == Some(DoubtKind::UnlabelledTotals) {
+                self.unlabelled.push(doubt);
             } else {
-                self.doubts.entry(column.clone()).or_insert(located);
+                self.doubts.entry(doubt.column.clone()).or_insert(doubt);
             }
         }
-        let header = doubts.iter().find_map(|it| advised_header(&it.message));
-        self.advised_headers.push(header.map(str::to_owned));
-        let first = match notes.iter().any(|it| it.starts_with(VALUES_IN_HEADER)) {
-            true => &mut self.with_skipped_values,
-            false => &mut self.without_skipped_values,
-        };
-        first.get_or_insert_with(|| path.to_owned());
+        self.advised_headers.push(advised);
         // Items such as those of JSON need not have the same fields.
         if !self.allows_mixed && !columns.is_empty() {
             self.compare_names(path, columns);
@@ -85,7 +78,7 @@ impl JoinedTables {
             };
             self.doubts
                 .entry(Some(name.to_owned()))
-                .or_insert_with(message);
+                .or_insert_with(|| Doubt::new(Some(name), message()));
         };
         let names = BTreeSet::from_iter(columns.iter().map(|it| &it.name));
         for (name, with) in self
@@ -119,67 +112,44 @@ impl JoinedTables {
             };
             let advice = match format == DataFormat::Parquet {
                 true => "add --mixed-columns if its type may differ".to_owned(),
-                false => format!("set types={name}:{typed} or types={name}:text for all files"),
+                false => {
+                    let [typed, text] = [typed, ColumnType::Text]
+                        .map(|it| OptionStyle::LOCAL_FLAGS.column_type(name, it));
+                    format!("set {typed} or {text} for all files")
+                }
             };
             let message = format!(
                 "The column '{name}' has the type {earlier} in {}, but {kind} in {}; {advice}",
                 first.display(),
                 path.display()
             );
-            self.doubts.entry(Some(name.clone())).or_insert(message);
-        }
-    }
-
-    /// `--header` applies to all files, so it is neither advised nor accepted if it suits only some.
-    fn compare_headers(&mut self) {
-        if self
-            .advised_headers
-            .array_windows()
-            .any(|[one, next]| one != next)
-        {
-            for message in self.doubts.values_mut() {
-                if let Some(lines) = advised_header(message) {
-                    let option = format!("header={lines}");
-                    *message = message
-                        .replace(
-                            &format!("set {option} to leave it out, "),
-                            "delete that line, set ",
-                        )
-                        .replace(&format!("{option} if the row"), "delete the row if it");
-                }
-            }
-        }
-        if let (Some(with), Some(without)) =
-            (&self.with_skipped_values, &self.without_skipped_values)
-        {
-            let message = format!(
-                "The header's lines include a row of values in {}, but not in {}, so an item would be lost; give all \
-                 files the same lines above their items, or run them separately",
-                with.display(),
-                without.display()
-            );
-            self.doubts.insert(None, message);
+            self.doubts
+                .entry(Some(name.clone()))
+                .or_insert(Doubt::new(Some(name), message));
         }
     }
 
     pub(super) fn into_doubts(mut self) -> Vec<Doubt> {
-        self.compare_headers();
-        for message in self.unlabelled {
+        for doubt in self.unlabelled {
             if self.advised_headers.len() == 1 {
-                self.doubts.entry(None).or_insert(message);
+                self.doubts.entry(None).or_insert(doubt);
             } else {
-                output::err(&output::one_line(&format!("Note: {message}")));
+                output::err(&output::one_line(&format!("Note: {}", doubt.message)));
             }
         }
-        let doubts = self.doubts.into_iter();
-        Vec::from_iter(doubts.map(|(column, message)| Doubt { column, message }))
+        // `--header` applies to all files, so it is not advised if it suits only some.
+        let headers_differ = self
+            .advised_headers
+            .array_windows()
+            .any(|[one, next]| one != next);
+        let for_all_files = |doubt: Doubt| match doubt.kind {
+            Some(DoubtKind::Units { other_message, .. }) if headers_differ => {
+                Doubt::new(doubt.column.as_deref(), other_message)
+            }
+            Some(_) | None => doubt,
+        };
+        self.doubts.into_values().map(for_all_files).collect()
     }
-}
-
-/// A doubt is printed after the submission, which decides whether it is a note or the reason for a refusal.
-pub(super) fn without_doubts(notes: &[String], doubts: &[Doubt]) -> Vec<String> {
-    let is_doubt = |note: &String| doubts.iter().any(|it| it.message == *note);
-    notes.iter().filter(|it| !is_doubt(it)).cloned().collect()
 }
 
 #[cfg(test)]
@@ -195,13 +165,7 @@ mod tests {
             std::fs::write(&path, content).unwrap();
             let file = std::fs::File::open(path).unwrap();
             let read = local_table::read(&file, &datasets::Options::default(), |_| Ok(())).unwrap();
-            tables.add(
-                Path::new(name),
-                read.format,
-                &read.columns,
-                &read.doubts,
-                &read.notes,
-            );
+            tables.add(Path::new(name), read.format, &read.columns, &read.doubts);
         }
         Vec::from_iter(tables.into_doubts().into_iter().map(|it| it.message))
     }
@@ -214,7 +178,7 @@ mod tests {
             ("part,width\npost,\n", &[]),
             (
                 "part,width\npost,wide\n",
-                &["number in a.csv, but text in b.csv; set types=width:number"],
+                &["number in a.csv, but text in b.csv; set --types width:number"],
             ),
             ("part,width\npost,1\nbeam,-\n", &["b.csv: Line 3 has '-'"]),
             (

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use http_api::DataFormat;
+use http_api::{DataFormat, OptionStyle};
 use sdk::ReadOptions;
 
 use super::files::NamesFrom;
@@ -110,6 +110,7 @@ fn lacks_in(path: &Path) -> bool {
 /// Adds a file's name, from which the reader takes a format that is not given.
 pub(super) fn options_for(path: &Path, options: &ReadOptions) -> ReadOptions {
     ReadOptions {
+        advice: Some(OptionStyle::LOCAL_FLAGS),
         name: path.file_name().map(|name| name.to_string_lossy().into()),
         ..options.clone()
     }

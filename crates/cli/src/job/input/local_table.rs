@@ -7,7 +7,7 @@ use std::fs::File;
 use std::io::{self, Read, Seek, Write};
 use std::path::Path;
 
-use datasets::{DatasetError, Options, Sink};
+use datasets::{DatasetError, Options, ReadError, Sink};
 use flate2::read::MultiGzDecoder;
 use http_api::DatasetSummary;
 use sdk::ReadOptions;
@@ -21,7 +21,7 @@ const HEAD_BYTES: usize = 1 << 20;
 /// The cells of an item that is an object, unparsed.
 pub(super) type Cells<'a> = BTreeMap<String, &'a RawValue>;
 
-pub(super) fn options_of(options: &ReadOptions) -> Result<Options, DatasetError> {
+pub(super) fn options_of(options: &ReadOptions) -> Result<Options, ReadError> {
     let parameters = options.parameters();
     let pairs = parameters
         .iter()
@@ -34,7 +34,7 @@ pub(crate) fn read(
     file: &File,
     options: &Options,
     each: impl FnMut(&str) -> io::Result<()>,
-) -> Result<DatasetSummary, DatasetError> {
+) -> Result<DatasetSummary, ReadError> {
     struct Each<F>(F);
     impl<F: FnMut(&str) -> io::Result<()>> Sink for Each<F> {
         fn item(&mut self, json: &[u8]) -> io::Result<()> {
@@ -63,8 +63,13 @@ pub(super) fn has_in(path: &Path, options: &ReadOptions) -> bool {
                 false => Ok(()),
             }
         });
-        (is_found || matches!(outcome, Ok(_) | Err(DatasetError::NotText { .. })))
-            .then_some(is_found)
+        let outcome = outcome.map_err(|error| error.cause);
+        (is_found
+            || matches!(
+                outcome,
+                Ok(_) | Err(DatasetError::NotText { .. } | DatasetError::Binary)
+            ))
+        .then_some(is_found)
     };
     let head = head_of(&file).ok().flatten();
     let found = head.as_ref().and_then(search).or_else(|| search(&file));

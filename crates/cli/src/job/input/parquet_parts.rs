@@ -8,16 +8,15 @@ use std::fs::{self, File};
 use std::io::{self, BufWriter, Read, Seek, Write};
 use std::path::{Path, PathBuf};
 
-use datasets::{DatasetError, Options};
+use datasets::{DatasetError, Options, ReadError};
 use http_api::{Column, ColumnType, DataFormat, DatasetSummary};
 use percent_encoding::percent_decode_str;
 use serde_json::json;
 
 use super::directory::files_in;
-use super::joined_tables::{JoinedTables, without_doubts};
+use super::joined_tables::JoinedTables;
 use super::local_table::{self, Cells};
 use crate::connection::upload::{FileError, Pieces};
-use crate::job::advice;
 use crate::terminal::failure::Failure;
 use crate::terminal::output;
 
@@ -59,25 +58,19 @@ pub(super) fn read(
         let (mut rows, read) = match read_part(part, &keys, options) {
             Ok(read) => read,
             // Writers leave a part without rows for each task that had none.
-            Err(DatasetError::Empty) => continue,
+            Err(error) if matches!(error.cause, DatasetError::Empty) => continue,
             Err(error) => {
-                let reason = advice::with_flags(&error.to_string());
+                let reason = error.to_string();
                 table.report(&part.path, &FileError { reason });
                 continue;
             }
         };
         push_all(&mut rows, pieces)?;
         table.rows += read.items;
-        joined.add(
-            &part.path,
-            read.format,
-            &read.columns,
-            &read.doubts,
-            &read.notes,
-        );
+        joined.add(&part.path, read.format, &read.columns, &read.doubts);
         first.get_or_insert(read.columns);
         let path = part.path.display();
-        for note in without_doubts(&read.notes, &read.doubts) {
+        for note in read.notes {
             if table.notes.len() < MAX_NOTES && !table.notes.iter().any(|it| it.ends_with(&note)) {
                 table.notes.push(format!("{path}: {note}"));
             }
@@ -247,7 +240,7 @@ fn read_part(
     part: &Part,
     keys: &[Column],
     options: &Options,
-) -> Result<(File, DatasetSummary), DatasetError> {
+) -> Result<(File, DatasetSummary), ReadError> {
     let (mut rows, mut added) = (BufWriter::new(tempfile::tempfile()?), None);
     let read = local_table::read(&File::open(&part.path)?, options, |row| {
         let added = added.get_or_insert_with(|| added_fields(part, keys, row));

@@ -4,9 +4,7 @@ use std::path::Path;
 
 use http_api::{Column, DataFormat, DatasetView};
 
-use super::joined_tables::without_doubts;
 use super::parquet_parts;
-use crate::job::advice;
 use crate::terminal::output;
 
 pub(super) fn note_partition(path: &Path, dataset: &DatasetView) {
@@ -20,7 +18,7 @@ pub(super) fn report(dataset: &DatasetView, prefix: &str) {
         dataset.items,
         dataset.format,
         &dataset.columns,
-        &without_doubts(&dataset.notes, &dataset.doubts),
+        &dataset.notes,
         prefix,
     );
 }
@@ -45,9 +43,6 @@ pub(super) fn report_items(
         "{prefix}Read {items} of {format}{columns}"
     )));
     for note in notes {
-        output::err(&output::one_line(&format!(
-            "Note: {prefix}{}",
-            advice::with_flags(note)
-        )));
+        output::err(&output::one_line(&format!("Note: {prefix}{note}")));
     }
 }

@@ -6,7 +6,7 @@ use std::io;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 
-use datasets::{CellType, DatasetError};
+use datasets::{CellType, DatasetError, ReadError};
 use http_api::{DatasetSummary, UploadLimits};
 use sdk::{Client, ReadOptions};
 use serde_json::json;
@@ -15,7 +15,6 @@ use shared::ids::Digest32;
 use super::item_list::{ItemList, upload_files};
 use super::local_table::{self, Cells};
 use crate::connection::upload::FileError;
-use crate::job::advice;
 use crate::job::delivery::Destination;
 use crate::terminal::failure::Failure;
 use crate::terminal::output;
@@ -194,19 +193,26 @@ fn read_items(
         summary.map(|summary| (items, summary))
     };
     let outcome = match read(columns) {
-        Err(DatasetError::NotApplicable {
-            option: "types", ..
+        Err(ReadError {
+            cause: DatasetError::NotApplicable {
+                option: "types", ..
+            },
+            ..
         }) => read(&[]),
-        Err(DatasetError::UnknownColumn {
-            name,
-            columns: known,
+        Err(ReadError {
+            cause:
+                DatasetError::UnknownColumn {
+                    name,
+                    columns: known,
+                },
+            ..
         }) if columns.contains(&name) => {
             return Err(unknown_column(&name, &known));
         }
         other => other,
     };
     outcome.map_err(|error| FileError {
-        reason: advice::with_flags(&error.to_string()),
+        reason: error.to_string(),
     })
 }
 

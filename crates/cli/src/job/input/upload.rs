@@ -3,12 +3,12 @@
 use std::io::{self, Read};
 use std::path::Path;
 
-use http_api::{Column, DataFormat, DatasetItems, DatasetView, Doubt, UploadLimits};
-use sdk::{CallError, Client, ReadOptions};
+use http_api::{Column, DataFormat, DatasetItems, DatasetView, Doubt, OptionStyle, UploadLimits};
+use sdk::{Client, ReadOptions};
 use shared::ids::{DatasetId, Digest32};
 use ureq::http::Method;
 
-use super::joined_tables::{JoinedTables, without_doubts};
+use super::joined_tables::JoinedTables;
 use super::kind::{Kind, options_for};
 use super::report::{note_partition, report, report_items};
 use super::sample_sheet::Sheets;
@@ -18,7 +18,7 @@ use super::{
 use crate::connection::secret_search::SecretSearch;
 use crate::connection::upload::{FileError, FileResult, Pieces, Uploader, rejection};
 use crate::job::delivery::Destination;
-use crate::job::{advice, limits};
+use crate::job::limits;
 use crate::terminal::failure::Failure;
 use crate::terminal::output;
 use crate::terminal::progress::Progress;
@@ -39,7 +39,6 @@ pub(crate) struct Uploaded {
     pub(crate) items: u64,
     /// The number of columns, if the input is one table.
     pub(crate) columns: usize,
-    is_grid: bool,
     doubts: Vec<Doubt>,
 }
 
@@ -51,38 +50,15 @@ impl Uploaded {
             failed_files,
             items: dataset.items,
             columns: dataset.columns.len(),
-            is_grid: dataset.format == DataFormat::Grid,
             doubts: dataset.doubts.clone(),
         }
     }
 
-    /// Prints the doubts about the input, except for one that is the reason of this `refusal`.
-    pub(crate) fn note_doubts(&self, refusal: &str) {
-        let others = self.doubt_messages().filter(|it| !refusal.contains(it));
-        for message in others.take(MAX_DOUBT_NOTES) {
-            output::err(&format!("Note: {}", advice::with_flags(&message)));
+    /// Prints the doubts about the input, once the server has found that none of them concerns the program.
+    pub(crate) fn note_doubts(&self) {
+        for doubt in self.doubts.iter().take(MAX_DOUBT_NOTES) {
+            output::err(&format!("Note: {}", output::one_line(&doubt.message)));
         }
-    }
-
-    /// If the server has refused a job for its input, words that for the command line and frees the dataset.
-    pub(crate) fn explain_refusal(&self, client: &Client, failure: Failure) -> Failure {
-        let Failure::Message(text) = &failure else {
-            return failure;
-        };
-        let explained = if self.doubt_messages().any(|it| text.contains(&it)) {
-            self.note_doubts(text);
-            Failure::message(advice::with_flags(text))
-        } else if self.is_grid && text.contains(" the grid") {
-            Failure::usage(text)
-        } else {
-            return failure;
-        };
-        discard(client, self.dataset);
-        explained
-    }
-
-    fn doubt_messages(&self) -> impl Iterator<Item = String> {
-        self.doubts.iter().map(|it| output::one_line(&it.message))
     }
 }
 
@@ -111,7 +87,10 @@ impl Input {
                 (pieces, failed_sheets + failed)
             }
             (Kind::ParquetParts, paths) => {
-                let options = local_table::options_of(&self.options);
+                let options = local_table::options_of(&ReadOptions {
+                    advice: Some(OptionStyle::LOCAL_FLAGS),
+                    ..self.options.clone()
+                });
                 let options = options.map_err(|error| Failure::usage(error.to_string()))?;
                 let mut pieces = Pieces::new(Uploader::new(client, &progress));
                 let table = parquet_parts::read(
@@ -192,7 +171,7 @@ impl Input {
             match sheets.add(path, path == STDIN, &options, columns) {
                 Ok(mut read) => {
                     placeholders::check_hidden(&self.templates, &read.columns)?;
-                    joined.add(path, read.format, &read.columns, &read.doubts, &read.notes);
+                    joined.add(path, read.format, &read.columns, &read.doubts);
                     read.notes.extend(self.placeholder_notes(
                         (path, &options),
                         read.format,
@@ -200,8 +179,7 @@ impl Input {
                     ));
                     let prefix = format!("{}: ", path.display());
                     let prefix = if is_only { "" } else { &prefix };
-                    let notes = without_doubts(&read.notes, &read.doubts);
-                    report_items(read.items, read.format, &read.columns, &notes, prefix);
+                    report_items(read.items, read.format, &read.columns, &read.notes, prefix);
                 }
                 Err(error) if is_only => return Err(Failure::message(error.describe(path))),
                 Err(error) => {
@@ -249,11 +227,7 @@ impl Input {
             client
                 .create_dataset(&pieces, &options)
                 .map(Ok)
-                .or_else(|error: CallError| {
-                    let mut error = rejection(error)?;
-                    error.reason = advice::with_flags(&error.reason);
-                    Ok(Err(error))
-                })
+                .or_else(|error| rejection(error).map(Err))
         };
         let dataset = Uploader::new(client, &progress).retry(create);
         progress.clear();
@@ -294,13 +268,7 @@ impl Input {
             if !std::mem::replace(&mut has_read, true) {
                 note_partition(path, &dataset);
             }
-            joined.add(
-                path,
-                dataset.format,
-                &dataset.columns,
-                &dataset.doubts,
-                &dataset.notes,
-            );
+            joined.add(path, dataset.format, &dataset.columns, &dataset.doubts);
             let (id, mut next) = (dataset.dataset.to_string(), Some(0));
             while let Some(from) = next {
                 let page: DatasetItems =

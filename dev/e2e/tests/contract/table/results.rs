@@ -129,7 +129,9 @@ fn unreducible(claim: &str, code: &str, reducer: Value, error: &str) -> [Row; 2]
     );
     let failed = with(
         state("job", "failed", "running", task),
-        json!({"error": error, "+failure": {"shard": 0, "kind": "not-numeric"}}),
+        json!({"error": error, "+failure": {
+            "shard": 0, "kind": "not-numeric", "unreduced": {"reason": "<like .* must be numeric\\.>", "value": "<text>"},
+        }}),
     );
     [
         row(

@@ -10,6 +10,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use datasets::export::csv::CsvOptions;
 use datasets::export::{InlineFiles, in_named_format};
+use http_api::ProblemKind;
 use shared::ids::Digest32;
 use shared::limits::MAX_ARCHIVE_ITEMS;
 use shared::outputs::{Layout, MAX_RESULT_BYTES, NameTemplate, Piece, Placement};
@@ -38,9 +39,12 @@ pub(super) async fn check(
 ) -> Result<Option<NameTemplate>, ApiError> {
     let count = range.end.saturating_sub(range.start);
     if count > MAX_ARCHIVE_ITEMS {
-        return Err(ApiError::BadRequest(format!(
-            "An archive holds {MAX_ARCHIVE_ITEMS} items, not {count}; use format=ndjson, or request a range with from and limit."
-        )));
+        return Err(ApiError::Refused(
+            ProblemKind::NeedsNdjson,
+            format!(
+                "An archive holds {MAX_ARCHIVE_ITEMS} items, not {count}; use format=ndjson, or request a range with from and limit."
+            ),
+        ));
     }
     let Some(name) = name.filter(|name| !name.is_empty()) else {
         return Ok(None);

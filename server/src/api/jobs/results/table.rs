@@ -13,7 +13,7 @@ use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
 
 use datasets::export::{Cell, Columns, Fields, RowReader};
-use http_api::long_integer;
+use http_api::{ProblemKind, long_integer};
 use shared::limits::MAX_TABLE_COLUMNS;
 use shared::outputs::RowCursor;
 use store::StoreError;
@@ -166,12 +166,16 @@ impl Table {
                 }
             }
             if of_items.names.len() + of_results.names.len() > MAX_TABLE_COLUMNS {
-                return Err(ApiError::BadRequest(format!(
-                    "The results have more than {MAX_TABLE_COLUMNS} columns; use format=ndjson."
-                )));
+                return Err(ApiError::Refused(
+                    ProblemKind::NeedsNdjson,
+                    format!(
+                        "The results have more than {MAX_TABLE_COLUMNS} columns; use format=ndjson."
+                    ),
+                ));
             }
             if of_items.are_too_long() || of_results.are_too_long() {
-                return Err(ApiError::BadRequest(
+                return Err(ApiError::Refused(
+                    ProblemKind::NeedsNdjson,
                     "The column names are too long for a table; use format=ndjson.".into(),
                 ));
             }

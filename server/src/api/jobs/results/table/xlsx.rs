@@ -5,7 +5,7 @@ use std::fs::File;
 use std::io::{self, Seek, SeekFrom};
 
 use datasets::export::xlsx::{Value, value};
-use http_api::{Column, ColumnType};
+use http_api::{Column, ColumnType, ProblemKind};
 use rust_xlsxwriter::{ExcelDateTime, Format, Workbook, XlsxError};
 use shared::limits::MAX_SHEET_ROWS;
 use store::blobs::BlobError;
@@ -99,10 +99,13 @@ impl Sheet {
             ["yyyy-mm-dd", "yyyy-mm-dd hh:mm:ss"].map(|it| Format::new().set_num_format(it));
         for cells in self.table.cells(page) {
             if self.rows == MAX_SHEET_ROWS {
-                return Err(ApiError::BadRequest(format!(
-                    "The results exceed the {} rows of an XLSX sheet; use format=csv, or request a range with from and limit.",
-                    MAX_SHEET_ROWS - 1
-                )));
+                return Err(ApiError::Refused(
+                    ProblemKind::NeedsCsv,
+                    format!(
+                        "The results exceed the {} rows of an XLSX sheet; use format=csv, or request a range with from and limit.",
+                        MAX_SHEET_ROWS - 1
+                    ),
+                ));
             }
             let row = u32::try_from(self.rows).expect("MAX_SHEET_ROWS fits in u32");
             for (column, cell) in (0..).zip(&cells) {
@@ -129,11 +132,14 @@ impl Sheet {
                 };
                 self.packed_bytes += PACKED_CELL_BYTES;
                 if let Err(XlsxError::MaxStringLengthExceeded) = written {
-                    return Err(ApiError::BadRequest(format!(
-                        "The text in row {}, column '{}' exceeds the 32,767 characters of an XLSX cell; use format=csv.",
-                        row + 1,
-                        self.table.columns[usize::from(column)]
-                    )));
+                    return Err(ApiError::Refused(
+                        ProblemKind::NeedsCsv,
+                        format!(
+                            "The text in row {}, column '{}' exceeds the 32,767 characters of an XLSX cell; use format=csv.",
+                            row + 1,
+                            self.table.columns[usize::from(column)]
+                        ),
+                    ));
                 }
                 written.map_err(unwritten)?;
             }
