@@ -21,6 +21,7 @@ mod shape;
 mod text;
 mod totals;
 mod typed;
+mod variety;
 mod workbook;
 
 use std::collections::BTreeMap;

@@ -11,29 +11,6 @@ use crate::items::{INFINITY, NEGATIVE_INFINITY};
 const MISSING: [&[u8]; 7] = [b"na", b"n/a", b"#n/a", b"null", b"none", b"nan", b"-nan"];
 /// These may also mean zero, so they become null only in a column whose type was requested.
 const MAYBE_MISSING: [&[u8]; 2] = [b"nil", b"-"];
-/// The letters of other common words for a value that was not measured. They never become null unasked.
-const MARK_WORDS: [&str; 20] = [
-    "na",
-    "nd",
-    "nr",
-    "ka",
-    "bdl",
-    "bql",
-    "blq",
-    "lod",
-    "loq",
-    "nil",
-    "tbd",
-    "trace",
-    "missing",
-    "unknown",
-    "pending",
-    "nodata",
-    "notdetected",
-    "notavailable",
-    "notmeasured",
-    "undetermined",
-];
 
 pub(super) fn is_one_of(text: &[u8], words: &[&[u8]]) -> bool {
     let text = text.trim_ascii();
@@ -48,23 +25,13 @@ pub(super) fn may_be_missing(text: &[u8]) -> bool {
     is_clearly_missing(text) || is_one_of(text, &MAYBE_MISSING)
 }
 
-/// Whether a text is one of [`MARK_WORDS`], with any punctuation, as in `n.d.`.
-pub(super) fn is_mark_word(text: &[u8]) -> bool {
-    let letters = text
-        .iter()
-        .filter(|it| !it.is_ascii_punctuation() && **it != b' ');
-    let letters = letters.map(u8::to_ascii_lowercase);
-    (MARK_WORDS.iter()).any(|word| letters.clone().eq(word.bytes()))
-}
-
-/// Whether a cell stands in for a value: a word such as `ND`, a sign such as `?`, a bound such as `<0.5`, or `#DIV/0!`.
+/// Whether a cell stands in for a value: a sign such as `?`, a bound such as `<0.5`, or `#DIV/0!`.
 pub(super) fn is_mark(text: &[u8]) -> bool {
     let text = String::from_utf8_lossy(text.trim_ascii());
     let bound = text.strip_prefix(['<', '>', '≤', '≥']);
     bound.is_some_and(|it| number::read(it.trim_start_matches(['=', ' ']).as_bytes()).is_some())
         || text.chars().all(|it| "-–—?.*/_".contains(it))
         || text.starts_with('#') && text.ends_with(['!', '?'])
-        || is_mark_word(text.as_bytes())
 }
 
 /// Whether a cell says nothing against a column of numbers, although it has no digits.

@@ -2,7 +2,7 @@
 
 use http_api::{ColumnType, Doubt, DoubtKind, OptionStyle};
 
-use super::classify::{classify, is_mark_word, may_be_missing};
+use super::classify::{classify, may_be_missing};
 use super::header::Layout;
 use super::row::Row;
 use crate::error::excerpt;
@@ -33,6 +33,8 @@ pub(super) enum Cause {
     OddCell {
         kind: ColumnType,
         fits: bool,
+        /// Whether the column has the same text again, as it would have a mark but no unit.
+        recurs: bool,
     },
     /// `1,234`, which is either of two numbers.
     UnclearMark,
@@ -95,7 +97,7 @@ pub(super) fn of_columns<'c>(
         };
         let header = format!("{header}-{}", cell.line);
         // A row of units is an item too many, so it concerns every program.
-        let is_unit = has_units && !is_mark_word(cell.text.as_bytes());
+        let is_unit = has_units && matches!(cause, Cause::OddCell { recurs: false, .. });
         let message = |header| match is_unit {
             true => about_units(name, cell, header, style),
             false => about(name, cell, cause, header, style),
@@ -129,7 +131,7 @@ fn about(
     let missing = style.option("missing", text);
     let or_text = format!("or {} if the column is text", set("text"));
     let (problem, advice) = match cause {
-        Cause::OddCell { kind, fits } => {
+        Cause::OddCell { kind, fits, .. } => {
             // A cell such as `(3.5)` or `<1` has a value, unlike `#DIV/0!`.
             let has_value = text.contains(|it: char| it.is_numeric()) && !text.starts_with('#');
             let mut advice = match fits {

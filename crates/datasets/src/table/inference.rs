@@ -13,6 +13,7 @@ use super::column::{Column, FALSE_WORDS, Form, TRUE_WORDS};
 use super::doubts::{Cause, Example};
 use super::number;
 use super::row::Kind;
+use super::variety::Variety;
 use crate::error::{DatasetError, counted};
 use crate::options::CellType;
 
@@ -57,8 +58,9 @@ pub(super) struct Inference {
     missing: u64,
     /// Number of cells that lose their meaning if the column is text.
     typed: u64,
-    /// Number of cells such as `ND` or `<0.5`, which are no evidence of text.
+    /// Number of cells such as `?` or `<0.5`, which are no evidence of text.
     marks: u64,
+    variety: Variety,
     /// Whether a cell such as `01234` shows that the numbers are codes.
     has_code: bool,
     odd: Option<Odd>,
@@ -82,6 +84,8 @@ struct Odd {
     text: Vec<u8>,
     /// Whether another odd cell has another text.
     has_others: bool,
+    /// Whether a later cell has the same text.
+    recurs: bool,
 }
 
 /// A column, with the cell and the cause of any doubt about it.
@@ -100,6 +104,7 @@ impl Inference {
             missing: 0,
             typed: 0,
             marks: 0,
+            variety: Variety::default(),
             has_code: false,
             odd: None,
             first: None,
@@ -127,9 +132,8 @@ impl Inference {
             }
         };
         keep(&mut self.formula, kind == Kind::Formula);
-        let is_various = self.odd.as_ref().is_some_and(|odd| odd.has_others);
         if kind == Kind::Formula
-            || is_various && self.seen - self.marks >= TEXT_SAMPLE_CELLS
+            || self.variety.has_many_words() && self.seen - self.marks >= TEXT_SAMPLE_CELLS
             || matches!(self.requested, Some(CellType::Text | CellType::Skip))
         {
             return Ok(());
@@ -194,16 +198,24 @@ impl Inference {
         self.typed += u64::from(cell.readings != 0 && !is_iso_date);
         if self.usual & cell.readings != 0 {
             self.usual &= cell.readings;
+            self.variety.add_value(text);
             return;
         }
         self.has_code |= is_code(text);
-        self.marks += u64::from(is_mark(text));
+        if !self.variety.repeats(text) {
+            match is_mark(text) {
+                true => self.marks += 1,
+                false => self.variety.add_word(text),
+            }
+        }
         let odd = self.odd.get_or_insert_with(|| Odd {
             line,
             text: text.to_vec(),
             has_others: false,
+            recurs: false,
         });
         odd.has_others |= odd.text != text;
+        odd.recurs |= odd.text == text && odd.line != line;
     }
 
     /// Returns the number in a cell that has the same unit as the first cell.
@@ -295,7 +307,7 @@ impl Inference {
     }
 
     /// Text is in doubt if most of its cells, apart from marks, have another type. If all others are one text, half are
-    /// enough, and if that is no word, one is.
+    /// enough, and if that is no word, one is. Words are marks too if there are [few different ones](Variety).
     ///
     /// With `has_two_sizes`, the type `number` would also choose a decimal mark unasked, so it is not advised.
     fn doubt_about_text(&self, has_two_sizes: bool) -> Option<(Example, Cause)> {
@@ -318,12 +330,17 @@ impl Inference {
         let fits = fits && !has_two_sizes;
         let is_word = String::from_utf8_lossy(&odd.text).starts_with(char::is_alphabetic);
         let is_one_mark = !odd.has_others && (2 * self.typed == self.seen || !is_word);
-        (2 * self.typed > self.seen - self.marks || is_one_mark).then(|| {
-            (
-                Example::new(odd.line, &odd.text),
-                Cause::OddCell { kind, fits },
-            )
-        })
+        (2 * self.typed > self.seen - self.marks || is_one_mark || self.variety.are_words_marks())
+            .then(|| {
+                (
+                    Example::new(odd.line, &odd.text),
+                    Cause::OddCell {
+                        kind,
+                        fits,
+                        recurs: odd.recurs,
+                    },
+                )
+            })
     }
 
     fn reject(&self, example: &Example, requested: CellType) -> DatasetError {

@@ -79,7 +79,15 @@ fn doubtful_column_is_settled_by_the_advised_option() {
 #[test]
 fn marks_do_not_make_a_column_text_however_many_they_are() {
     let late = format!("1|{}2", "ND|<0.5|".repeat(1000));
-    for cells in ["10|n.a.|30|missing|?|5", "3|<0.5|<0.5|4|ND|2.5", &late] {
+    let traces = format!("0|{}1|2|3|4|5|6|7|8|9", "T|M|".repeat(1000));
+    for cells in [
+        "10|n.a.|30|missing|?|5",
+        "3|<0.5|<0.5|4|ND|2.5",
+        "7|absent|absent|absent|9",
+        "7|krank|fehlt|krank|fehlt|9",
+        &late,
+        &traces,
+    ] {
         let column = doubted(table(cells), &["Line 3 ", "types=width:text"]);
         assert_eq!(column.as_deref(), Some("width"));
     }
@@ -117,6 +125,9 @@ fn ordinary_text_is_in_no_doubt() {
         "1.png|2.png",
         "A1|100|B2|ND|200|C3",
         "ND|SD|NE|?",
+        "G|G|G|G|G|1|2|3",
+        "S|M|L|XL|S|M|L|XL|38|40|42|44|46",
+        "red|red|blue|blue|green|green|7",
         "5 kg|12 g|3 t",
         "+49 151 123|+1 555 0100",
     ] {
