@@ -39,9 +39,11 @@ const MEANS: [&str; 6] = [
     "durchschnitt",
     "moyenne",
 ];
-/// Labels that count only directly below another labelled row. Elsewhere, Max is a name.
-const STATISTICS: [&str; 6] = ["min", "max", "minimum", "maximum", "median", "count"];
-/// The words of labels that count only directly below an average or another statistic. Elsewhere, N is a region.
+/// Labels that count only beside another labelled row. Elsewhere, Max is a name.
+const STATISTICS: [&str; 8] = [
+    "min", "max", "minimum", "maximum", "lowest", "highest", "median", "count",
+];
+/// The words of labels that count only beside an average or another statistic. Elsewhere, N is a region.
 const SPREADS: [&str; 15] = [
     "n",
     "sd",
@@ -61,6 +63,8 @@ const SPREADS: [&str; 15] = [
 ];
 /// The most rows without a known label that may be further statistics at the end of a table.
 const MAX_CLOSING_ROWS: usize = 12;
+/// The most items that are labelled like statistics by chance.
+const MAX_NAMED_ITEMS: usize = 3;
 
 /// A label is short, and in one of a row's first cells.
 const MAX_LABEL_BYTES: usize = 48;
@@ -166,26 +170,48 @@ fn figures(row: &Row<'_>) -> Vec<Option<Figure>> {
     (texts.flat_map(|text| [read(text, b'.'), read(text, b',')])).collect()
 }
 
-/// The sum and the number of the figures so far, at each position of [`figures`].
+/// The figures so far at one position of [`figures`].
+#[derive(Debug, Clone, Copy, Default)]
+struct Tally {
+    sum: f64,
+    count: f64,
+    /// The least and the greatest.
+    extremes: Option<[f64; 2]>,
+}
+
 #[derive(Debug, Clone, Default)]
-struct Sums(Vec<(f64, f64)>);
+struct Sums(Vec<Tally>);
 
 impl Sums {
     fn add(&mut self, figures: &[Option<Figure>]) {
-        self.0.resize(self.0.len().max(figures.len()), (0.0, 0.0));
-        for ((sum, count), figure) in self.0.iter_mut().zip(figures) {
-            if let Some(figure) = figure {
-                (*sum, *count) = (*sum + figure.value, *count + 1.0);
+        self.0
+            .resize(self.0.len().max(figures.len()), Tally::default());
+        for (tally, figure) in self.0.iter_mut().zip(figures) {
+            if let Some(Figure { value, .. }) = *figure {
+                let [least, greatest] = tally.extremes.unwrap_or([value; 2]);
+                *tally = Tally {
+                    sum: tally.sum + value,
+                    count: tally.count + 1.0,
+                    extremes: Some([least.min(value), greatest.max(value)]),
+                };
             }
         }
+    }
+
+    /// Whether one of `figures` repeats the least or the greatest of different figures above it.
+    fn has_extreme(&self, figures: &[Option<Figure>]) -> bool {
+        let mut pairs =
+            (self.0.iter().zip(figures)).filter_map(|(tally, figure)| tally.extremes.zip(*figure));
+        pairs
+            .any(|(extremes, figure)| extremes[0] < extremes[1] && extremes.contains(&figure.value))
     }
 
     /// Whether one of `figures` is the sum or the mean of the rows since `start`, apart from rounding.
     fn explain(&self, start: &Self, label: Label, figures: &[Option<Figure>]) -> bool {
         let mut pairs = self.0.iter().zip(figures).enumerate();
-        pairs.any(|(at, ((sum, count), figure))| {
-            let (earlier_sum, earlier_count) = start.0.get(at).copied().unwrap_or_default();
-            let (sum, count) = (sum - earlier_sum, count - earlier_count);
+        pairs.any(|(at, (tally, figure))| {
+            let earlier = start.0.get(at).copied().unwrap_or_default();
+            let (sum, count) = (tally.sum - earlier.sum, tally.count - earlier.count);
             figure.is_some_and(|Figure { value, step }| {
                 let (expected, rounding) = match label {
                     Label::Plain | Label::Name | Label::Sum => (sum, step * count / 2.0),
@@ -209,6 +235,56 @@ impl Labelled {
     fn is_statistic(&self) -> bool {
         matches!(self.label, Label::Mean | Label::Statistic)
     }
+}
+
+/// A row that is labelled like a statistic, but follows an item. The rows below it decide whether it is one.
+#[derive(Debug)]
+struct Undecided {
+    line: u64,
+    figures: Vec<Option<Figure>>,
+    /// Whether its label is among [`STATISTICS`], and not only among [`SPREADS`].
+    is_named: bool,
+}
+
+/// Returns the statistics among consecutive `rows`, and adds the others to `sums`. `adds_up` tells whether the labelled
+/// row below them is explained by some sums.
+fn decide(
+    rows: &[Undecided],
+    sums: &mut Sums,
+    is_above_mean: bool,
+    adds_up: impl Fn(&Sums) -> bool,
+) -> Vec<Labelled> {
+    if rows.is_empty() {
+        return Vec::new();
+    }
+    // Each number of leading rows with which, as items, the row below adds up.
+    let mut with_items = sums.clone();
+    let fitting = Vec::from_iter((0..=rows.len()).filter(|at| {
+        let fits = adds_up(&with_items);
+        with_items.add(rows.get(*at).map_or(&[], |it| &it.figures));
+        fits
+    }));
+    let is_extreme = Vec::from_iter(
+        rows.iter()
+            .map(|it| it.is_named && sums.has_extreme(&it.figures)),
+    );
+    let has_extremes = is_extreme.iter().filter(|it| **it).count() > 1;
+    let has_names = rows.iter().filter(|it| it.is_named).count() > 1;
+    let (items, is_proven) = match fitting[..] {
+        [.., items] if items < rows.len() => (items, true),
+        [items, ..] if has_extremes => (items, false),
+        [] if has_extremes || has_names && is_above_mean => (0, false),
+        _ => (rows.len(), false),
+    };
+    for row in &rows[..items] {
+        sums.add(&row.figures);
+    }
+    let statistics = rows.iter().zip(is_extreme).skip(items);
+    Vec::from_iter(statistics.map(|(row, is_extreme)| Labelled {
+        line: row.line,
+        label: Label::Statistic,
+        is_sure: is_proven || has_extremes && is_extreme,
+    }))
 }
 
 /// Several statistics directly below a row that adds up belong to it. A single one may be the next group's first item.
@@ -236,28 +312,53 @@ fn find(table: &mut dyn Source, header: u64) -> Result<Vec<Labelled>, DatasetErr
     let mut follows_label = false;
     // The first lines below the last labelled row.
     let mut closing = Vec::new();
+    let (mut undecided, mut named_items) = (Vec::<Undecided>::new(), 0);
     table.each(&mut |row| {
         if row.line <= header {
             return Ok(true);
         }
         let mut own = figures(row);
-        let label = label_in(row).filter(|(label, _)| *label != Label::Statistic || follows_label);
+        let written = label_in(row);
+        let label = written.filter(|(label, _)| *label != Label::Statistic || follows_label);
         let follows_statistic = follows_label && found.last().is_some_and(Labelled::is_statistic);
         let label = label.or_else(|| spread_in(row).filter(|_| follows_statistic));
         follows_label = label.is_some();
         let Some((label, column)) = label else {
-            sums.add(&own);
+            // In a table that has such labels among its items, they name a kind of item.
+            let may_be_statistic = named_items <= MAX_NAMED_ITEMS
+                && undecided.len() < MAX_CLOSING_ROWS
+                && written.or_else(|| spread_in(row)).is_some();
+            undecided.push(Undecided {
+                line: row.line,
+                figures: own,
+                is_named: written.is_some(),
+            });
+            if !may_be_statistic {
+                for item in undecided.drain(..) {
+                    sums.add(&item.figures);
+                    named_items += usize::from(item.is_named);
+                }
+            }
             if closing.len() <= MAX_CLOSING_ROWS && !row.is_empty() {
                 closing.push(row.line);
             }
             return Ok(true);
         };
         closing.clear();
-        look_below(&mut found, &sums, starts.back(), &last_figures);
         // A row's number before the label may be the sum of earlier ones by chance.
         own[..2 * (column + 1)].fill(None);
-        let is_sure =
-            (starts.iter().chain([&Sums::default()])).any(|it| sums.explain(it, label, &own));
+        let adds_up = |sums: &Sums| {
+            (starts.iter().chain([&Sums::default()])).any(|it| sums.explain(it, label, &own))
+        };
+        let above = decide(
+            &std::mem::take(&mut undecided),
+            &mut sums,
+            label == Label::Mean,
+            adds_up,
+        );
+        look_below(&mut found, &sums, starts.back(), &last_figures);
+        found.extend(above);
+        let is_sure = adds_up(&sums);
         if !is_sure {
             sums.add(&own);
         }
@@ -280,6 +381,7 @@ fn find(table: &mut dyn Source, header: u64) -> Result<Vec<Labelled>, DatasetErr
     let may_continue = summary.is_some_and(|it| it.is_sure)
         && found.last().is_some_and(Labelled::is_statistic)
         && closing.len() <= MAX_CLOSING_ROWS;
+    let last_rows = decide(&undecided, &mut sums, false, |_| false);
     look_below(&mut found, &sums, starts.back(), &last_figures);
     if may_continue {
         found.extend(closing.into_iter().map(|line| Labelled {
@@ -287,6 +389,8 @@ fn find(table: &mut dyn Source, header: u64) -> Result<Vec<Labelled>, DatasetErr
             label: Label::Statistic,
             is_sure: false,
         }));
+    } else {
+        found.extend(last_rows);
     }
     if let Some(last) = found.last_mut() {
         last.is_sure |= follows_label && matches!(last.label, Label::Plain | Label::Name);

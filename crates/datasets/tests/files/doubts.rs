@@ -226,6 +226,19 @@ fn totals_are_found_wherever_they_stand() {
             "S,Mill,10|S,Quay,20|S,Total,30|N,Hill,5|N,Total,5",
             "lines 4, 6,",
         ),
+        (
+            "Mill,,10|Quay,,20|Hill,,5|Min,,5|Max,,20|Average,,11.7",
+            "lines 5, 6, 7,",
+        ),
+        ("Mill,,10|Quay,,20|Hill,,5|N,,3|Mean,,11.7", "lines 5, 6,"),
+        (
+            "Mill,,10|Quay,,20|Hill,,5|Count,,3|Total,,35",
+            "lines 5, 6,",
+        ),
+        (
+            "Mill,,10|Quay,,20|Hill,,5|Lowest,,5|Highest,,20",
+            "lines 5, 6,",
+        ),
         ("Average,,11.7|Mill,,10|Quay,,20|Hill,,5", "line 2,"),
         ("Total,,35|Mill,,10|Quay,,20|Hill,,5", "line 2,"),
         (
@@ -252,6 +265,7 @@ fn label_that_does_not_add_up_is_never_skipped_unasked() {
         "grade,pupils\nGood,5\nPoor,2\nAverage,7\n",
         "review,stars\nGood,5\nIn sum: not worth half of its price,2\n",
         "name,age\nAnn,30\nMax,30\n",
+        "name,age\nAnn,30\nBob,20\nMax,31\nMin,25\n",
     ] {
         assert_eq!(items(file).len() + 1, file.lines().count());
     }
@@ -286,6 +300,12 @@ fn last_rows_below_an_average_may_be_further_statistics() {
 
 #[test]
 fn item_that_is_named_like_totals_is_not_skipped_with_them() {
+    for rows in [
+        "Ann,,10|Bob,,20|Max,,5|Total,,35",
+        "Ann,,10|Bob,,20|Max,,5|Min,,5|Max,,20|Average,,11.7",
+    ] {
+        assert_eq!(values(sales(rows), &["totals=skip"]), "10 20 5", "{rows}");
+    }
     for name in ["Sum", "Somme", "Soma"] {
         let rows = format!("Aisne,,10|{name},,20|Tarn,,5");
         assert_eq!(values(sales(&rows), &[]), "10 20 5");
