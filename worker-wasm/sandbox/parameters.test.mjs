@@ -53,6 +53,37 @@ test('a pattern for the job takes neither typed values nor defaults for its own'
   check('(x, { index, seed, args: { seed: own = 1, offset = 2 }, restored = 0 }) => x', { index: 1 }, { seed: 3 });
 });
 
+/** Calls a function as a shard does. */
+function call(code, item, args) {
+  const source = `${sourceOf('shards/parameters')};({ checkParameters, JOB_PROTOTYPE })`;
+  const { checkParameters, JOB_PROTOTYPE } = vm.runInNewContext(source, { ...API, job: { code, isProgram: true } });
+  const [given, context] = [vm.runInNewContext(`(${code})`), { __proto__: JOB_PROTOTYPE, args, index: 0, offset: 0, attempt: 1, seed: 7 }];
+  checkParameters(given, item, context, args);
+  return given(item, context);
+}
+
+test('a body that takes typed values or defaults from the job is refused', () => {
+  for (const [code, item, args, advice] of [
+    ['(item, opts) => opts.rate ?? 1', {}, { rate: 3 }, /read args.rate$/],
+    ['(item, args) => args.rate ?? 1', {}, { rate: 3 }, /read args.rate$/],
+    ['(item, opts) => (({ rate = 1 }) => rate)(opts)', { rate: 3 }, {}, /as in item.rate$/],
+    ['(item, args) => args.seed', {}, { seed: 3 }, /would not get the argument seed/],
+    ['(item, job) => { const { args: { a }, seed = 42 } = job; return seed }', {}, {}, /write \(item, \{ args: \{ seed = 42 \} \}\)$/],
+    ['(item, opts) => item + (opts.offset ?? 273.15)', 1, {}, /args: \{ offset = 273.15 \}/],
+  ]) {
+    assert.throws(() => call(code, item, args), advice, code);
+  }
+  for (const [code, item, args, value] of [
+    ['(item, opts) => opts.rate ?? 1', {}, {}, 1],
+    ['(item, job) => job.rate ?? job.args.rate', {}, { rate: 3 }, 3],
+    ['(item, job) => { const { seed = 42 } = job.args; return seed }', {}, {}, 42],
+    ['(item, job) => (job.attempt ?? 1) + (item.job.seed ?? 42) + job.seed', { job: {} }, {}, 50],
+    ['(item, job) => item.jobs.map((job) => job.name)[0]', { name: 'a', jobs: [{ name: 'b' }] }, {}, 'b'],
+  ]) {
+    assert.equal(call(code, item, args), value, code);
+  }
+});
+
 test('a parameter that is used as the item or the job may have any name', () => {
   check('(sample) => sample.reads', { sample: 'a', reads: 1 }, {});
   check('(row) => ({ ...row })', { row: 1 }, {});

@@ -15,9 +15,15 @@ const USUAL_NAME = /^(?:_|item|args|job|console)$/;
 const PROPERTY_AFTER = /^(?:\??\.([\w$]+)|(?:\?\.)?\[['"])/;
 const UNPACKING_BEFORE = /(?:\}\s*=|\.\.\.)\s*$/;
 const WORD_BEFORE = /[\w$]$/;
+const OWNER_BEFORE = /[\w$.]$/;
 const WORD_AFTER = /^[\w$]/;
+// Captures the pattern in `{ seed = 42 } = job`, from the text before the name.
+const PATTERN_BEFORE = /\{((?:[^{}]|\{[^{}]*\})*\})\s*=\s*$/;
+// Captures the property in `job.seed ?? 42`, from the text after the name, and then any number or constant as its default.
+const DEFAULT_AFTER = /^\??\.([\w$]+)(?:\s*(?:\?\?|\|\|)\s*(-?\d[\w.]*|[A-Z_]+\b))?/;
+const NEUTRAL_NUMBER = /^[01]$/;
 /** The characters around a name that the patterns above look at. */
-const CONTEXT_CHARS = 100;
+const CONTEXT_CHARS = 300;
 // Captures a parameter without parentheses, or else ends after the opening one.
 const LIST_START = /^(?:async\s+)?([\w$]+)\s*=>|^[^(]*\(/;
 // Captures a comment, an opening bracket or a closing one. Otherwise it matches a string or one character.
@@ -133,6 +139,64 @@ function signatureFor(given, first, second, args) {
   return '(' + appended(item || 'item', ofJob === '' ? wholeJob : '{ ' + ofJob + ' }') + ')';
 }
 
+/** @type {unknown} */
+let currentItem; // per shard
+
+/**
+ * The prototype of a function's second parameter. It throws if the function asks the job for an argument or a field of
+ * the item, as in `options.rate ?? 1`, however the job got there.
+ */
+export const JOB_PROTOTYPE = new Proxy({}, /** @type {ProxyHandler<any>} */ ({
+  __proto__: null,
+  get(inherited, name, context) {
+    if (typeof name !== 'string' || name in inherited) return inherited[name];
+    const isArgument = hasField(getOwnPropertyDescriptor(context, 'args')?.value, name);
+    // A program may try both places, as in `job.rate ?? job.args.rate`.
+    if (isArgument && indexOf(job.code, '.args.' + name) < 0 && indexOf(job.code, '.args?.' + name) < 0) {
+      throw refusal('its second parameter is the job, which has no ' + name + '; write (item, { args }) and read args.' + name);
+    }
+    if (!isArgument && hasField(currentItem, name)) {
+      throw refusal('its second parameter is the job, which has no ' + name + '; take that field from the first, as in item.' + name);
+    }
+    return undefined;
+  },
+}));
+
+/**
+ * Throws if the job's own number would take the place of a default or of one of `lostArgs`.
+ * @type {(name: string, hasDefault: boolean, lostArgs: unknown, signature: () => string) => void}
+ */
+function checkJobNumber(name, hasDefault, lostArgs, signature) {
+  if (!job.isProgram || match(JOB_NUMBER, name) === null) return;
+  if (hasDefault) {
+    throw refusal("the job's own " + name + ' would replace the default of ' + name + '; remove the default to get that, or write ' + signature());
+  }
+  if (hasField(lostArgs, name)) throw misplaced(name, true, signature());
+}
+
+/**
+ * The same for each number that a function's body takes from its second parameter, which is called `name`.
+ * @type {(source: string, name: string, lostArgs: unknown) => void}
+ */
+function checkBody(source, name, lostArgs) {
+  /** @type {(text: string) => () => string} */
+  const asArgument = (text) => () => '(item, { args: { ' + text + ' } })';
+  for (let at = indexOf(source, name); at >= 0; at = indexOf(source, name, at + 1)) {
+    const after = sliceText(source, at + name.length, at + name.length + CONTEXT_CHARS);
+    const before = sliceText(source, at < CONTEXT_CHARS ? 0 : at - CONTEXT_CHARS, at);
+    if (match(OWNER_BEFORE, before) !== null || match(WORD_AFTER, after) !== null) continue;
+    const read = match(DEFAULT_AFTER, after);
+    if (read !== null) {
+      // `job.attempt ?? 1` only guards against a property that might be absent.
+      const hasDefault = read[2] !== undefined && !(name === 'job' && match(NEUTRAL_NUMBER, read[2]) !== null);
+      checkJobNumber(read[1], hasDefault, lostArgs, asArgument(hasDefault ? read[1] + ' = ' + read[2] : read[1]));
+    } else if (match(PROPERTY_AFTER, after) === null) {
+      const pattern = match(PATTERN_BEFORE, before);
+      for (let it = pattern && elementsOf(pattern[1]); it !== null; it = it.next) checkJobNumber(it.name, it.hasDefault, lostArgs, asArgument(it.text));
+    }
+  }
+}
+
 /** @type {(name: string, isArgument: boolean, signature: string) => TypeError} */
 function misplaced(name, isArgument, signature) {
   return refusal('its parameter ' + name + ' would not get the ' + (isArgument ? 'argument ' : 'field ') + name + '; write ' + signature);
@@ -151,21 +215,21 @@ export function refuseAsValue() {
  * @param {unknown} args
  */
 export function checkParameters(given, first, second, args) {
+  currentItem = first;
   if (doubted.job !== job) {
     if (given.length > 2) throw refusal('its third parameter would get nothing; take values from those two');
     const source = sourceOfFunction(given);
     const found = match(FIRST_PARAMETERS, source);
-    const pattern = propertiesOf(parametersOf(source)?.next);
+    const parameter = parametersOf(source)?.next;
+    const pattern = propertiesOf(parameter);
+    // A parameter that is called `args` is the job all the same.
+    const lostArgs = indexOf(job.code, parameter?.name === 'args' ? '.args' : 'args') < 0 ? args : null;
     let hasOtherNames = false;
     for (let it = pattern; it !== null; it = it.next) {
       hasOtherNames ||= !hasField(second, it.name);
-      if (!job.isProgram || match(JOB_NUMBER, it.name) === null) continue;
-      if (it.hasDefault) {
-        const advice = '; remove the default to get that, or write ' + signatureFor(given, first, second, args);
-        throw refusal("the job's own " + it.name + ' would replace the default of its parameter ' + it.name + advice);
-      }
-      if (hasField(args, it.name) && indexOf(job.code, 'args') < 0) throw misplaced(it.name, true, signatureFor(given, first, second, args));
+      checkJobNumber(it.name, it.hasDefault, lostArgs, () => signatureFor(given, first, second, args));
     }
+    if (parameter?.name) checkBody(source, parameter.name, lostArgs);
     const unusual = (name = '_') => (match(USUAL_NAME, name) === null ? name : '');
     doubted = { job, first: unusual(found?.[1] ?? found?.[2]), second: unusual(found?.[3]), hasDefault: found?.[4] !== undefined, pattern: hasOtherNames ? pattern : null };
   }

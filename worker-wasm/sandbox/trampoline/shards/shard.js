@@ -8,7 +8,7 @@ import { parseValue } from '../values/values.js';
 import { checkpointValue, resumedFrom, withRestored } from '../environment/checkpoints.js';
 import { freshConsole, resetConsole } from '../environment/console.js';
 import { seededRandom, seedRandom, setRandom } from '../environment/random.js';
-import { checkParameters, refuseAsValue, TO_PRIMITIVE } from './parameters.js';
+import { checkParameters, JOB_PROTOTYPE, refuseAsValue, TO_PRIMITIVE } from './parameters.js';
 import { bodyForShard, program, setMain } from './program.js';
 
 // A number of the table as a literal of the job would be: engines calculate several times as fast with
@@ -56,6 +56,7 @@ function call(given, table, row, item) {
   }
   const index = asLiteral(table[row + 1]);
   const context = {
+    __proto__: JOB_PROTOTYPE,
     index,
     args: argsOfJob(),
     files: job.filesByName,

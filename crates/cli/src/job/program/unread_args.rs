@@ -3,7 +3,7 @@
 //! The server accepts spare arguments unless they look misspelt, because programs pass whole configurations. Nobody
 //! types one for nothing.
 
-use http_api::program_reads::{Use, arguments_use};
+use http_api::program_reads::{Use, arguments_use, is_in_word};
 use shared::language::Language;
 
 use crate::terminal::failure::Failure;
@@ -13,12 +13,19 @@ pub(super) fn check(code: &str, pairs: &[String]) -> Result<(), Failure> {
     let (Use::Fields, read) = arguments_use(code, Language::Javascript) else {
         return Ok(());
     };
-    let mut names = pairs.iter().filter_map(|it| Some(it.split_once('=')?.0));
-    let Some(name) = names.find(|name| !read.contains(*name)) else {
+    let names = Vec::from_iter(pairs.iter().filter_map(|it| Some(it.split_once('=')?.0)));
+    let Some(name) = names.iter().find(|name| !read.contains(**name)) else {
         return Ok(());
     };
+    let has_function = code.contains("function") || code.contains("=>");
     let advice = match read.is_empty() {
-        true => format!("it reads no argument, so remove it, or read args.{name}"),
+        // Reading `args` is not enough for `add(a, b)`, whose parameters would still be the item and the job.
+        true if has_function && names.iter().all(|it| it.chars().all(is_in_word)) => format!(
+            "it reads no argument, and parameters are not filled by name. Remove it, or write the function as \
+             `export default (item, {{ args: {{ {} }} }}) => …`",
+            names.join(", ")
+        ),
+        true => format!("it reads no argument, so remove it, or read args[{name:?}]"),
         false => format!("it reads {}", Vec::from_iter(read).join(", ")),
     };
     Err(Failure::usage(format!(
@@ -50,6 +57,15 @@ mod tests {
             assert!(takes(code, "rate") && !takes(code, "rat"), "{code}");
         }
         assert!(!takes("const rate = 0.25; return rate", "rate"));
+    }
+
+    #[test]
+    fn advice_for_a_function_has_its_whole_signature() {
+        let pairs = ["a=2".to_owned(), "b=40".to_owned()];
+        let advice = check("export default function add(a, b) { return a + b }", &pairs);
+        let advised = "export default (item, { args: { a, b } }) =>";
+        assert!(advice.unwrap_err().into_text().contains(advised));
+        assert!(check(&format!("{advised} a + b"), &pairs).is_ok());
     }
 
     #[test]
