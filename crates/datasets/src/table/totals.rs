@@ -4,224 +4,30 @@
 //! a longer label counts only if the row's figures add up. Above the last row, even a plain label is certain only if
 //! they do.
 
+mod figures;
+mod labels;
+
 use std::collections::VecDeque;
 
-use super::row::{Gap, Kind, Row, Source, Visit};
+use super::row::{Gap, Row, Source, Visit};
 use crate::error::{DatasetError, excerpt};
 use crate::options::Totals;
+use figures::{Figure, Sums, figures};
+use labels::{Label, first_filled, label_in, spread_in};
 
-const SUMS: [&str; 15] = [
-    "total",
-    "totals",
-    "subtotal",
-    "subtotals",
-    "sum",
-    "summe",
-    "gesamt",
-    "gesamtsumme",
-    "gesamtergebnis",
-    "zwischensumme",
-    "somme",
-    "totale",
-    "totaal",
-    "suma",
-    "soma",
-];
-/// The words in [`SUMS`] that are also names of people and places.
-const NAMES: [&str; 4] = ["sum", "somme", "suma", "soma"];
-/// The words that may precede one of [`SUMS`] in a plain label.
-const PREFIXES: [&str; 3] = ["grand", "sub", "sous"];
-const MEANS: [&str; 6] = [
-    "average",
-    "avg",
-    "mean",
-    "mittelwert",
-    "durchschnitt",
-    "moyenne",
-];
-/// Labels that count only beside another labelled row. Elsewhere, Max is a name.
-const STATISTICS: [&str; 8] = [
-    "min", "max", "minimum", "maximum", "lowest", "highest", "median", "count",
-];
-/// The words of labels that count only beside an average or another statistic. Elsewhere, N is a region.
-const SPREADS: [&str; 15] = [
-    "n",
-    "sd",
-    "se",
-    "sem",
-    "cv",
-    "std",
-    "stdev",
-    "stddev",
-    "standard",
-    "dev",
-    "deviation",
-    "error",
-    "var",
-    "variance",
-    "range",
-];
 /// The most rows without a known label that may be further statistics at the end of a table.
 const MAX_CLOSING_ROWS: usize = 12;
 /// The most items that are labelled like statistics by chance.
 const MAX_NAMED_ITEMS: usize = 3;
 
-/// A label is short, and in one of a row's first cells.
-const MAX_LABEL_BYTES: usize = 48;
-const MAX_LABEL_WORDS: usize = 6;
-const LABEL_CELLS: usize = 3;
 /// The number of earlier labelled rows at which the group of a subtotal may begin.
 const MAX_GROUP_STARTS: usize = 16;
 /// The most line numbers in a message.
 const MAX_LISTED: usize = 40;
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Label {
-    /// Nothing but a word for totals, at the start of its row.
-    Plain,
-    /// A plain label that is one of [`NAMES`].
-    Name,
-    Sum,
-    Mean,
-    Statistic,
-}
-
-fn words(text: &[u8]) -> impl Iterator<Item = &[u8]> {
-    let words = text.split(|byte| byte.is_ascii() && !byte.is_ascii_alphanumeric());
-    words.filter(|word| !word.is_empty())
-}
-
-fn is_among(word: &[u8], list: &[&str]) -> bool {
-    (list.iter()).any(|it| word.eq_ignore_ascii_case(it.as_bytes()))
-}
-
-fn label_of(text: &[u8], is_first: bool) -> Option<Label> {
-    if text.len() > MAX_LABEL_BYTES
-        || !text.iter().any(u8::is_ascii_alphabetic)
-        || words(text).count() > MAX_LABEL_WORDS
-    {
-        None
-    } else if words(text).any(|word| is_among(word, &SUMS)) {
-        let before_unit = text.split(|byte| b"([".contains(byte)).next()?;
-        let mut rest = words(before_unit).skip_while(|word| is_among(word, &PREFIXES));
-        let is_plain = rest.next().is_some_and(|it| is_among(it, &SUMS)) && rest.next().is_none();
-        Some(match is_plain && is_first {
-            true if words(before_unit).all(|word| is_among(word, &NAMES)) => Label::Name,
-            true => Label::Plain,
-            false => Label::Sum,
-        })
-    } else if words(text).any(|word| is_among(word, &MEANS)) {
-        Some(Label::Mean)
-    } else {
-        is_among(text, &STATISTICS).then_some(Label::Statistic)
-    }
-}
-
-/// Returns a row's label and its column, if a figure follows it.
-fn label_in(row: &Row<'_>) -> Option<(Label, usize)> {
-    let filled = (row.cells.iter().enumerate()).filter(|(_, cell)| cell.from < cell.to);
-    let (label, at) = (filled.take(LABEL_CELLS).enumerate())
-        .find_map(|(rank, (at, cell))| Some((label_of(row.text_of(cell), rank == 0)?, at)))?;
-    (row.cells[at + 1..].iter())
-        .any(|cell| cell.kind == Kind::Formula || row.text_of(cell).iter().any(u8::is_ascii_digit))
-        .then_some((label, at))
-}
-
-fn first_filled(row: &Row<'_>) -> Option<usize> {
-    row.cells.iter().position(|cell| cell.from < cell.to)
-}
-
-/// The same as [`label_in`], for a label that consists of [`SPREADS`].
-fn spread_in(row: &Row<'_>) -> Option<(Label, usize)> {
-    let at = first_filled(row)?;
-    let mut words = words(row.text_of(&row.cells[at])).peekable();
-    (words.peek().is_some() && words.all(|word| is_among(word, &SPREADS)))
-        .then_some((Label::Statistic, at))
-}
-
 /// Whether [`lines_to_skip`] has to examine a table with this row.
 pub(super) fn has_label(row: &Row<'_>) -> bool {
     label_in(row).is_some()
-}
-
-/// A cell's number, without any currency or unit.
-#[derive(Debug, Clone, Copy)]
-struct Figure {
-    value: f64,
-    /// The value of its last digit.
-    step: f64,
-}
-
-/// Reads each cell with a decimal point, and then with a decimal comma, because the columns have no types yet.
-fn figures(row: &Row<'_>) -> Vec<Option<Figure>> {
-    let read = |text: &[u8], mark: u8| {
-        let kept = text.iter().filter_map(|byte| match byte {
-            b'0'..=b'9' | b'-' => Some(char::from(*byte)),
-            _ => (*byte == mark).then_some('.'),
-        });
-        let digits: String = kept.collect();
-        let places = digits.split_once('.').map_or(0, |(_, it)| it.len());
-        Some(Figure {
-            value: digits.parse().ok()?,
-            step: 0.1_f64.powf(places as f64),
-        })
-    };
-    let texts = row.cells.iter().map(|cell| row.text_of(cell));
-    (texts.flat_map(|text| [read(text, b'.'), read(text, b',')])).collect()
-}
-
-/// The figures so far at one position of [`figures`].
-#[derive(Debug, Clone, Copy, Default)]
-struct Tally {
-    sum: f64,
-    count: f64,
-    /// The least and the greatest.
-    extremes: Option<[f64; 2]>,
-}
-
-#[derive(Debug, Clone, Default)]
-struct Sums(Vec<Tally>);
-
-impl Sums {
-    fn add(&mut self, figures: &[Option<Figure>]) {
-        self.0
-            .resize(self.0.len().max(figures.len()), Tally::default());
-        for (tally, figure) in self.0.iter_mut().zip(figures) {
-            if let Some(Figure { value, .. }) = *figure {
-                let [least, greatest] = tally.extremes.unwrap_or([value; 2]);
-                *tally = Tally {
-                    sum: tally.sum + value,
-                    count: tally.count + 1.0,
-                    extremes: Some([least.min(value), greatest.max(value)]),
-                };
-            }
-        }
-    }
-
-    /// Whether one of `figures` repeats the least or the greatest of different figures above it.
-    fn has_extreme(&self, figures: &[Option<Figure>]) -> bool {
-        let mut pairs =
-            (self.0.iter().zip(figures)).filter_map(|(tally, figure)| tally.extremes.zip(*figure));
-        pairs
-            .any(|(extremes, figure)| extremes[0] < extremes[1] && extremes.contains(&figure.value))
-    }
-
-    /// Whether one of `figures` is the sum or the mean of the rows since `start`, apart from rounding.
-    fn explain(&self, start: &Self, label: Label, figures: &[Option<Figure>]) -> bool {
-        let mut pairs = self.0.iter().zip(figures).enumerate();
-        pairs.any(|(at, (tally, figure))| {
-            let earlier = start.0.get(at).copied().unwrap_or_default();
-            let (sum, count) = (tally.sum - earlier.sum, tally.count - earlier.count);
-            figure.is_some_and(|Figure { value, step }| {
-                let (expected, rounding) = match label {
-                    Label::Plain | Label::Name | Label::Sum => (sum, step * count / 2.0),
-                    Label::Mean if count > 1.0 => (sum / count, step / 2.0),
-                    Label::Mean | Label::Statistic => return false,
-                };
-                (value - expected).abs() < rounding.max(value.abs() * 1e-9).min(value.abs() / 50.0)
-            })
-        })
-    }
 }
 
 #[derive(Debug)]
@@ -242,7 +48,7 @@ impl Labelled {
 struct Undecided {
     line: u64,
     figures: Vec<Option<Figure>>,
-    /// Whether its label is among [`STATISTICS`], and not only among [`SPREADS`].
+    /// Whether its label is one such as "Max", and not only one such as "N", which is more often an item's.
     is_named: bool,
 }
 
