@@ -43,21 +43,29 @@ impl Labelled {
     }
 }
 
-/// A row that is labelled like a statistic, but follows an item. The rows below it decide whether it is one.
+/// A row that may be a statistic, but follows an item. The rows below it decide whether it is one.
 #[derive(Debug)]
 struct Undecided {
     line: u64,
     figures: Vec<Option<Figure>>,
-    /// Whether its label is one such as "Max", and not only one such as "N", which is more often an item's.
+    /// Whether its label is one such as "Max".
     is_named: bool,
+    /// Whether it has such a label, or one such as "N", which is more often an item's.
+    is_labelled: bool,
+    /// Whether it is named, and repeats an extreme of the items above it.
+    is_extreme: bool,
 }
 
-/// Returns the statistics among consecutive `rows`, and adds the others to `sums`. `adds_up` tells whether the labelled
-/// row below them is explained by some sums.
+fn has_extremes(rows: &[Undecided]) -> bool {
+    rows.iter().filter(|it| it.is_extreme).count() > 1
+}
+
+/// Returns the statistics among consecutive `rows`, and adds the others to `sums`. `below` is the label of the next row,
+/// and `adds_up` tells whether some sums explain that row.
 fn decide(
     rows: &[Undecided],
     sums: &mut Sums,
-    is_above_mean: bool,
+    below: Option<Label>,
     adds_up: impl Fn(&Sums) -> bool,
 ) -> Vec<Labelled> {
     if rows.is_empty() {
@@ -70,27 +78,28 @@ fn decide(
         with_items.add(rows.get(*at).map_or(&[], |it| &it.figures));
         fits
     }));
-    let is_extreme = Vec::from_iter(
-        rows.iter()
-            .map(|it| it.is_named && sums.has_extreme(&it.figures)),
-    );
-    let has_extremes = is_extreme.iter().filter(|it| **it).count() > 1;
+    let has_extremes = has_extremes(rows);
     let has_names = rows.iter().filter(|it| it.is_named).count() > 1;
     let (items, is_proven) = match fitting[..] {
-        [.., items] if items < rows.len() => (items, true),
-        [items, ..] if has_extremes => (items, false),
-        [] if has_extremes || has_names && is_above_mean => (0, false),
-        _ => (rows.len(), false),
+        [items, _, ..] if has_extremes => (items, false),
+        [.., items] => (items, true),
+        [] if has_extremes || has_names && below == Some(Label::Mean) => (0, false),
+        [] => (rows.len(), false),
     };
-    for row in &rows[..items] {
-        sums.add(&row.figures);
+    let may_lack_label = below.is_none() || !fitting.is_empty();
+    let mut statistics = Vec::new();
+    for (at, row) in rows.iter().enumerate() {
+        if at < items || !(row.is_labelled || may_lack_label) {
+            sums.add(&row.figures);
+        } else {
+            statistics.push(Labelled {
+                line: row.line,
+                label: Label::Statistic,
+                is_sure: is_proven || has_extremes && row.is_extreme,
+            });
+        }
     }
-    let statistics = rows.iter().zip(is_extreme).skip(items);
-    Vec::from_iter(statistics.map(|(row, is_extreme)| Labelled {
-        line: row.line,
-        label: Label::Statistic,
-        is_sure: is_proven || has_extremes && is_extreme,
-    }))
+    statistics
 }
 
 /// Several statistics directly below a row that adds up belong to it. A single one may be the next group's first item.
@@ -130,14 +139,20 @@ fn find(table: &mut dyn Source, header: u64) -> Result<Vec<Labelled>, DatasetErr
         let label = label.or_else(|| spread_in(row).filter(|_| follows_statistic));
         follows_label = label.is_some();
         let Some((label, column)) = label else {
+            let (is_named, is_labelled) = (
+                written.is_some(),
+                written.or_else(|| spread_in(row)).is_some(),
+            );
             // In a table that has such labels among its items, they name a kind of item.
             let may_be_statistic = named_items <= MAX_NAMED_ITEMS
                 && undecided.len() < MAX_CLOSING_ROWS
-                && written.or_else(|| spread_in(row)).is_some();
+                && (is_labelled || has_extremes(&undecided));
             undecided.push(Undecided {
                 line: row.line,
+                is_named,
+                is_labelled,
+                is_extreme: is_named && sums.has_extreme(&own),
                 figures: own,
-                is_named: written.is_some(),
             });
             if !may_be_statistic {
                 for item in undecided.drain(..) {
@@ -159,7 +174,7 @@ fn find(table: &mut dyn Source, header: u64) -> Result<Vec<Labelled>, DatasetErr
         let above = decide(
             &std::mem::take(&mut undecided),
             &mut sums,
-            label == Label::Mean,
+            Some(label),
             adds_up,
         );
         look_below(&mut found, &sums, starts.back(), &last_figures);
@@ -187,7 +202,7 @@ fn find(table: &mut dyn Source, header: u64) -> Result<Vec<Labelled>, DatasetErr
     let may_continue = summary.is_some_and(|it| it.is_sure)
         && found.last().is_some_and(Labelled::is_statistic)
         && closing.len() <= MAX_CLOSING_ROWS;
-    let last_rows = decide(&undecided, &mut sums, false, |_| false);
+    let last_rows = decide(&undecided, &mut sums, None, |_| false);
     look_below(&mut found, &sums, starts.back(), &last_figures);
     if may_continue {
         found.extend(closing.into_iter().map(|line| Labelled {
@@ -201,6 +216,11 @@ fn find(table: &mut dyn Source, header: u64) -> Result<Vec<Labelled>, DatasetErr
     if let Some(last) = found.last_mut() {
         last.is_sure |= follows_label && matches!(last.label, Label::Plain | Label::Name);
     }
+    Ok(without_items(found, follows_label))
+}
+
+/// Drops the labelled rows that seem to be items. `ends_with_label` says whether the last of them is the table's last row.
+fn without_items(mut found: Vec<Labelled>, ends_with_label: bool) -> Vec<Labelled> {
     // Such a word is a name, unless the table also uses it for totals.
     if !(found.iter()).any(|it| it.is_sure && it.label == Label::Name) {
         found.retain(|it| it.label != Label::Name);
@@ -210,10 +230,10 @@ fn find(table: &mut dyn Source, header: u64) -> Result<Vec<Labelled>, DatasetErr
     let unsure = (found.iter()).filter(|it| !it.is_sure && it.label == Label::Sum);
     let has_plain = (found.iter()).any(|it| matches!(it.label, Label::Plain | Label::Name));
     if has_plain || sure > 0 && sure >= unsure.count() {
-        return Ok(found);
+        return found;
     }
-    let last = (found.pop()).filter(|it| follows_label && (it.is_sure || it.label == Label::Sum));
-    Ok(Vec::from_iter(last))
+    let last = (found.pop()).filter(|it| ends_with_label && (it.is_sure || it.label == Label::Sum));
+    Vec::from_iter(last)
 }
 
 /// Returns the lines to leave out of the rows after the line `header`, in order. Fails if `option` does not decide them.

@@ -239,6 +239,14 @@ fn totals_are_found_wherever_they_stand() {
             "Mill,,10|Quay,,20|Hill,,5|Lowest,,5|Highest,,20",
             "lines 5, 6,",
         ),
+        (
+            "Mill,,10|Quay,,20|Hill,,5|Min,,5|Max,,20|Median,,10|SD,,7.6|Mean,,11.7",
+            "lines 5, 6, 7, 8, 9,",
+        ),
+        (
+            "Mill,,10|Quay,,20|Hill,,5|Min,,5|Max,,20|Spread,,15|Mean,,11.7",
+            "lines 5, 6, 7, 8,",
+        ),
         ("Average,,11.7|Mill,,10|Quay,,20|Hill,,5", "line 2,"),
         ("Total,,35|Mill,,10|Quay,,20|Hill,,5", "line 2,"),
         (
