@@ -57,11 +57,15 @@ impl JoinedTables {
                 self.doubts.entry(doubt.column.clone()).or_insert(doubt);
             }
         }
+        // A row of units makes every column text, which needs no doubts of its own.
+        let has_units = advised.is_some() && doubts.iter().any(|it| it.column.is_none());
         self.advised_headers.push(advised);
         // Items such as those of JSON need not have the same fields.
         if !self.allows_mixed && !columns.is_empty() {
             self.compare_names(path, columns);
-            self.compare_types(path, format, columns);
+            if !has_units {
+                self.compare_types(path, format, columns);
+            }
         }
     }
 
