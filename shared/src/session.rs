@@ -38,9 +38,9 @@ use crate::ids::{AttemptId, Digest32, JobId, Nonce, ShardIndex};
 use crate::limits::{BEAT_INTERVAL_MS, MAX_TICKETS_PER_FRAME, NONCE_CACHE_CAPACITY};
 use crate::time::{Millis, Reading};
 use crate::wire::{
-    self, Assign, AttemptRange, ByeReason, Credential, Hello, ProtocolVersion, Rejected,
-    RejectionReason, ShardResult, SignedLeaf, ToServer, ToWorker, Welcome, WireError, WorkerLimits,
-    WorkerStatus,
+    self, Assign, AttemptRange, ByeReason, Credential, Disposition, Hello, ProtocolVersion,
+    Rejected, RejectionReason, ShardResult, SignedLeaf, ToServer, ToWorker, Totals, Welcome,
+    WireError, WorkerLimits, WorkerStatus,
 };
 
 /// Timeout for the server's response to hello, in milliseconds.
@@ -92,7 +92,7 @@ pub struct Session {
     /// The size of the last assignment's frame, per attempt, in bytes.
     attempt_bytes: u64,
     disposed: u64,
-    succeeded: u64,
+    counted: Totals,
     refused: u64,
     actions: VecDeque<Action>,
 }
@@ -128,7 +128,7 @@ impl Session {
             result_margin: data_limit::RESULT_MARGIN_BYTES,
             attempt_bytes: 0,
             disposed: 0,
-            succeeded: 0,
+            counted: Totals::default(),
             refused: 0,
             actions: VecDeque::from([Action::Connect]),
             config,
@@ -280,7 +280,7 @@ impl Session {
             running: counts.running,
             undisposed: counts.finished,
             disposed: self.disposed,
-            succeeded: self.succeeded,
+            counted: self.counted,
             refused: self.refused,
         }
     }
@@ -357,7 +357,12 @@ impl Session {
                 for entry in disposed {
                     let forgotten = self.batches.forget(entry.range);
                     self.disposed += forgotten.finished as u64;
-                    self.succeeded += forgotten.succeeded as u64;
+                    if entry.disposition == Disposition::Durable {
+                        self.counted.add(Totals {
+                            shards: forgotten.succeeded as u64,
+                            compute_us: forgotten.run_us,
+                        });
+                    }
                 }
             }
             Ok(ToWorker::Revoke(ranges)) => self.revoked(&ranges),

@@ -130,9 +130,9 @@ pub(crate) struct RuntimeStatus {
     pub(crate) uploading: u32,
     /// Results that the server has not confirmed.
     pub(crate) unconfirmed: u32,
-    /// Results that the server has confirmed, without failures.
+    /// Results that have completed their shards, without failures.
     pub(crate) done: u64,
-    /// The total run time of all results.
+    /// The run time of the results that have completed their shards.
     pub(crate) run_ms: u64,
     /// Time since the runtime was told to join.
     pub(crate) uptime_s: u32,

@@ -55,6 +55,8 @@ pub(super) struct Forgotten {
     pub(super) finished: usize,
     /// The finished attempts that returned.
     pub(super) succeeded: usize,
+    /// The run time of the finished attempts, in microseconds.
+    pub(super) run_us: u64,
 }
 
 /// Measurements over a period of work, for estimating the shard run time.
@@ -498,6 +500,7 @@ impl Batches {
                     self.finished_bytes -= size_of_result(&result);
                     forgotten.finished += 1;
                     forgotten.succeeded += usize::from(result.has_returned());
+                    forgotten.run_us = forgotten.run_us.saturating_add(result.duration_us);
                 }
                 Attempt::Gone => continue,
             }

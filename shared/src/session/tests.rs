@@ -290,13 +290,19 @@ fn a_batch_goes_from_assignment_to_disposal() {
         3
     );
     assert_eq!(tab.status().undisposed, 3);
-    let disposition = Disposition::Durable;
-    tab.frame(&ToWorker::Disposed(vec![Disposed {
-        range: range(50, 0, 3),
-        disposition,
-    }]));
+    let dispositions = [
+        Disposition::Durable,
+        Disposition::Duplicate,
+        Disposition::Stale,
+    ];
+    for (index, disposition) in (0..).zip(dispositions) {
+        tab.frame(&ToWorker::Disposed(vec![Disposed {
+            range: range(50, index, 1),
+            disposition,
+        }]));
+    }
     assert_eq!((tab.status().undisposed, tab.status().disposed), (0, 3));
-    assert_eq!(tab.status().succeeded, 3);
+    assert_eq!(tab.status().counted.shards, 1);
 }
 
 #[test]

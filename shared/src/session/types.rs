@@ -5,7 +5,7 @@ use crate::ids::{AttemptId, Digest32, JobId, ScriptId, WorkerId, WorkerSecret};
 use crate::time::Millis;
 use crate::wire::{
     AdminPause, Briefing, BriefingRequest, ByeReason, Credential, DeviceFacts, RejectionReason,
-    SelfTest, ShardResult, ShardUpdate, WireError, WorkerStatus,
+    SelfTest, ShardResult, ShardUpdate, Totals, WireError, WorkerStatus,
 };
 
 /// A session's source of random bytes. Must be unpredictable outside tests.
@@ -185,8 +185,8 @@ pub struct Status {
     pub undisposed: usize,
     /// Results that the server has disposed of.
     pub disposed: u64,
-    /// The results in `disposed` that were not failures.
-    pub succeeded: u64,
+    /// The results in `disposed` that have completed their shards, as the server counts them for the device.
+    pub counted: Totals,
     /// Envelopes and fetched contents that were rejected.
     pub refused: u64,
 }

@@ -145,7 +145,7 @@ pub struct Disposed {
 pub enum Disposition {
     /// Folded and durably committed.
     Durable,
-    /// Another attempt finished the shard first.
+    /// Another attempt has completed the shard. This result came too late, or was a vote on it.
     Duplicate,
     /// The job has ended, or the attempt was revoked.
     Stale,

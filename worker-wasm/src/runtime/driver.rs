@@ -125,7 +125,6 @@ struct Runtime {
     socket: Option<Socket>,
     /// The last connection attempt used a WebSocket that never opened, so the next one uses the HTTP fallback.
     uses_fallback: bool,
-    run_us: u64,
     memory: MemoryBudget,
     /// The executors that fit into memory, kept through the gaps between the shards of current scripts.
     fitting: Option<u16>,
@@ -174,7 +173,6 @@ impl Runtime {
             session: None,
             socket: None,
             uses_fallback: false,
-            run_us: 0,
             memory: MemoryBudget::default(),
             fitting: None,
             cores: None,
@@ -212,7 +210,7 @@ impl Runtime {
             }
             Event::Uploaded { attempt, json } => {
                 if let Some(result) = self.uploads.finish(attempt, json) {
-                    self.finished(now, vec![(attempt, result)]);
+                    self.input(now, Input::Finished(vec![(attempt, result)]));
                 }
             }
             Event::CheckpointSent { attempt, is_new } => self.checkpoint_sent(attempt, is_new),

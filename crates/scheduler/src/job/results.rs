@@ -191,7 +191,7 @@ impl Job {
     fn forget_votes(&mut self, shard: u64) {
         let voters = self.checks.as_mut().map(|checks| checks.forget(shard));
         for voter in voters.unwrap_or_default() {
-            self.defer_disposition(voter.session, voter.attempt, Disposition::Durable);
+            self.defer_disposition(voter.session, voter.attempt, Disposition::Duplicate);
         }
     }
 
@@ -268,7 +268,7 @@ impl Job {
             self.exclusions.remove_refuser(worker);
         }
         for source in to_settle {
-            self.defer_disposition(source.session, source.attempt, Disposition::Durable);
+            self.defer_disposition(source.session, source.attempt, Disposition::Duplicate);
         }
         for (shard, device) in retracted {
             self.pending_shards.retract(shard, device);

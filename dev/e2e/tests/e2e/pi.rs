@@ -6,7 +6,7 @@ use anyhow::Result;
 use serde_json::json;
 use testkit::kernels::pi_hits;
 
-use crate::cluster::{Cluster, JOB_LIMIT, pi_script, sharded};
+use crate::cluster::{Cluster, JOB_LIMIT, pi_script, sharded, text};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn two_tabs_compute_pi_to_exactly_the_native_sum() -> Result<()> {
@@ -30,18 +30,31 @@ async fn two_tabs_compute_pi_to_exactly_the_native_sum() -> Result<()> {
         (estimate - std::f64::consts::PI).abs() < 0.002,
         "{estimate}"
     );
+    // Both tabs run each of these shards, which counts for one of them.
+    let api = cluster.api();
+    let checked = json!({
+        "code": "return 1", "units": 20, "unitsPerShard": 1, "reducer": {"type": "count"}, "redundancy": "quorum",
+    });
+    let accepted = api.post("/api/jobs/run", &checked)?;
+    api.result(text(&accepted.body, "jobId")?, JOB_LIMIT)
+        .await?;
+    let list = api.workers()?;
+    let mut listed = [0, 1].map(|it| list["workers"][it]["contribution"]["shards"].as_u64());
+    listed.sort_unstable();
     // Pages repaint once a second, so their counters can lag behind the end of a short job.
     let deadline = Instant::now() + JOB_LIMIT;
     let mut counts = [0, 0];
-    while counts[0] + counts[1] < 301 && Instant::now() < deadline {
+    while counts[0] + counts[1] < 321 && Instant::now() < deadline {
         tokio::time::sleep(Duration::from_millis(50)).await;
         counts = [tabs[0].done_count().await?, tabs[1].done_count().await?];
     }
     assert_eq!(
         counts[0] + counts[1],
-        301,
+        321,
         "each shard is counted in one tab"
     );
+    counts.sort_unstable();
+    assert_eq!(counts.map(Some), listed);
     assert!(!counts.contains(&0), "one tab did everything");
     for tab in &tabs {
         tab.wait_for_state(&["idle"], JOB_LIMIT).await?;

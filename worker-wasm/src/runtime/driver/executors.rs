@@ -133,7 +133,7 @@ impl Runtime {
             Command::Finished(results) => {
                 self.forget_live(&|attempt| results.iter().any(|(it, _)| *it == attempt));
                 let complete = self.upload(results);
-                self.finished(now, complete);
+                self.input(now, Input::Finished(complete));
             }
             Command::Interrupted(attempts) => {
                 self.forget_live(&|it| attempts.contains(&it));
@@ -158,12 +158,6 @@ impl Runtime {
         self.sandbox.detach();
         self.heartbeat = None;
         self.notify(&FromRuntime::NeedFrame);
-    }
-
-    pub(super) fn finished(&mut self, now: Reading, results: Vec<(AttemptId, ShardResult)>) {
-        let spent: u64 = results.iter().map(|(_, result)| result.duration_us).sum();
-        self.run_us = self.run_us.saturating_add(spent);
-        self.input(now, Input::Finished(results));
     }
 
     /// Starts attempts of the next job in the queue, if the pool has capacity. Returns whether it took any, or the
@@ -206,7 +200,7 @@ impl Runtime {
             Some(work) if task.resumes() => self.resume(work),
             Some(work) => self.give(now, work),
             None => {
-                self.finished(now, computed(&run));
+                self.input(now, Input::Finished(computed(&run)));
             }
         }
         true

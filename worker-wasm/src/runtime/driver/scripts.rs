@@ -32,13 +32,11 @@ impl Runtime {
 
     pub(super) fn briefed(&mut self, now: Reading, Briefing { mut device, jobs }: Briefing) {
         self.briefings.keep(jobs);
-        let done = self
-            .session
-            .as_ref()
-            .map_or(0, |it| it.status(now).succeeded);
+        let session = self.session.as_ref();
+        let visit = session.map_or_default(|it| it.status(now).counted);
         let totals = &mut device.totals;
-        totals.shards = totals.shards.saturating_sub(done);
-        totals.compute_us = totals.compute_us.saturating_sub(self.run_us);
+        totals.shards = totals.shards.saturating_sub(visit.shards);
+        totals.compute_us = totals.compute_us.saturating_sub(visit.compute_us);
         self.notify(&FromRuntime::Record(device));
     }
 
