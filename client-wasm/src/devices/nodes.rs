@@ -30,7 +30,7 @@ fn row(node: &NodeRow, now: IsoTime) -> Row {
                 piece("span.mono", &node.name),
                 piece("span.hint", &node.url),
             ],
-            state(word, word == "active", None),
+            state(word, None),
             plain(grouped(node.workers)),
             plain(grouped(node.slots)),
             plain(node.version.clone()),

@@ -98,8 +98,13 @@ pub(super) fn more(facts: &[Option<String>]) -> Piece {
     }
 }
 
-pub(super) fn state(word: &str, is_on: bool, detail: Option<String>) -> Vec<Piece> {
-    let dot = if is_on { "span.dot.on" } else { "span.dot" };
+pub(super) fn state(word: &str, detail: Option<String>) -> Vec<Piece> {
+    let dot = match word {
+        "busy" | "active" => "span.dot.on",
+        "idle" => "span.dot",
+        "paused" => "span.dot.off.paused",
+        _ => "span.dot.off",
+    };
     vec![piece(dot, ""), piece("span", word), hint(&[detail])]
 }
 

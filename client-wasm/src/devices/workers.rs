@@ -94,7 +94,7 @@ fn row(worker: &WorkerMetrics, metrics: &ClusterMetrics, list: &WorkerList) -> R
         .or_else(|| Some(away?.contribution));
     let shards = contribution.map_or(work.completed_shards, |it| it.shards);
     row.cells.extend([
-        state(word, worker.state == WorkerPresence::Busy, paused_by),
+        state(word, paused_by),
         job_link(condition.current_job_id, &metrics.runtime.jobs),
         or_dash(connected.then(|| format!("{busy_slots} of {max_slots}"))),
         vec![

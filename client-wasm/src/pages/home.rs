@@ -109,23 +109,27 @@ fn tiles(metrics: Polled<ClusterMetrics>, jobs: Polled<Page>) -> Element {
             .child(el("p.hint").live_text(line(1)))
     };
     let devices = tile("connected", "Devices", |it| {
-        match it.workers.totals.workers_connected {
-            0 => ["0".into(), "None is connected.".into()],
-            count => [
-                grouped(count as u64),
-                counted(it.workers.totals.workers_tracked as u64, "device") + " so far",
-            ],
-        }
+        let totals = it.workers.totals;
+        let hint = match (totals.workers_connected, totals.workers_paused) {
+            (0, _) => "None is connected.".into(),
+            (_, 0) => counted(totals.workers_tracked as u64, "device") + " so far",
+            (_, paused) => grouped(paused as u64) + " paused",
+        };
+        [grouped(totals.workers_connected as u64), hint]
     });
     let slots = tile("slots", "Busy slots", |it| {
         let totals = it.workers.totals;
+        let paused = match totals.slots_paused {
+            0 => String::new(),
+            slots => grouped(slots) + " paused, ",
+        };
         [
             format!(
                 "{} of {}",
                 grouped(totals.slots_busy),
                 grouped(totals.slots)
             ),
-            counted(it.runtime.queue_depth, "shard") + " waiting",
+            paused + &counted(it.runtime.queue_depth, "shard") + " waiting",
         ]
     });
     let busy = text(move || {

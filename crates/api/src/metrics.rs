@@ -145,12 +145,18 @@ pub struct WorkerTotals {
     pub workers_tracked: usize,
     /// Tracked workers that are connected.
     pub workers_connected: usize,
+    /// Connected workers that their volunteer or an admin has paused.
+    #[serde(default)]
+    pub workers_paused: usize,
     /// Slots of the connected workers.
     #[serde(default)]
     pub slots: u64,
     /// Slots in use.
     #[serde(default)]
     pub slots_busy: u64,
+    /// Unused slots of the paused workers.
+    #[serde(default)]
+    pub slots_paused: u64,
     /// As [`WorkCounts::completed_jobs`].
     pub completed_jobs: u64,
     /// As [`WorkCounts::completed_shards`].

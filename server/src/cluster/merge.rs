@@ -48,8 +48,10 @@ pub(crate) fn add_clusters(own: &mut ClusterMetrics, others: Vec<ClusterMetrics>
 const fn add_totals(sum: &mut WorkerTotals, other: &WorkerTotals) {
     sum.workers_tracked += other.workers_tracked;
     sum.workers_connected += other.workers_connected;
+    sum.workers_paused += other.workers_paused;
     sum.slots += other.slots;
     sum.slots_busy += other.slots_busy;
+    sum.slots_paused += other.slots_paused;
     sum.completed_jobs += other.completed_jobs;
     sum.completed_shards += other.completed_shards;
     sum.failed_jobs += other.failed_jobs;

@@ -139,7 +139,11 @@ async fn admin_pauses_a_device_and_sees_absent_and_refused_ones() -> Result<()> 
     shows(&page, "#workers", "JavaScript, ").await?;
     page.click("#workers .menu summary").await?;
     page.click("#workers .menu button:nth-of-type(5)").await?;
-    shows(&page, "#workers [data-label=State]", "by ada").await?;
+    shows(&page, "#workers [data-label=State]:has(.paused)", "by ada").await?;
+    go(&page, "home").await?;
+    shows(&page, "#connected + .hint", "1 paused").await?;
+    shows(&page, "#slots + .hint", " paused, ").await?;
+    go(&page, "devices").await?;
     shows(tab.page(), "#explanation", "“ada” has paused").await?;
 
     let job = api.run_js(&sharded("return {hits: 1, samples: 1}", 20, 1))?;

@@ -49,11 +49,15 @@ impl Work {
         let counts = self.shown();
         let connected = || workers.iter().filter(|row| row.connected);
         let slots = |of: fn(&WorkerMetrics) -> u16| connected().map(|row| u64::from(of(row))).sum();
+        let paused = || connected().filter(|row| row.condition.pause_description().is_some());
+        let unused = |row: &WorkerMetrics| u64::from(row.available_slots.min(row.max_slots));
         WorkerTotals {
             workers_tracked: workers.len(),
             workers_connected: connected().count(),
+            workers_paused: paused().count(),
             slots: slots(|row| row.max_slots),
             slots_busy: slots(|row| row.max_slots - row.available_slots.min(row.max_slots)),
+            slots_paused: paused().map(unused).sum(),
             completed_jobs: counts.completed_jobs,
             completed_shards: counts.completed_shards,
             failed_jobs: counts.failed_jobs,

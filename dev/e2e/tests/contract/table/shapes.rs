@@ -136,7 +136,7 @@ pub(crate) fn worker_list(rows: &[Value]) -> Value {
 pub(crate) fn totals(tracked: u64, connected: u64, work: [u64; 6]) -> Value {
     json!({
         "workersTracked": tracked, "workersConnected": connected,
-        "+slots": "<int>", "+slotsBusy": "<int>",
+        "+slots": "<int>", "+slotsBusy": "<int>", "+workersPaused": "<int>", "+slotsPaused": "<int>",
         "completedJobs": work[0], "completedShards": work[1], "failedJobs": work[2],
         "failedShards": work[3], "contributedUnits": work[4], "totalDurationMs": work[5],
     })
