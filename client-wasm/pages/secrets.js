@@ -26,7 +26,8 @@ addEventListener('hashchange', () => views++);
  * @param {'file' | 'rows'} kind
  */
 export const secretProblem = async (body, key, kind) => {
-  const [blob, scanner, decoder] = [new Blob([body]), new Scanner(RULES, kind), new TextDecoder()];
+  const isConfiguration = kind === 'file' && body instanceof File && RULES.isConfiguration(body.name);
+  const [blob, scanner, decoder] = [new Blob([body]), new Scanner(RULES, isConfiguration ? 'configuration' : kind), new TextDecoder()];
   const view = views;
   const subject = body instanceof File ? body.name : 'This';
   for (let start = 0; start < blob.size; start += PART_BYTES) {

@@ -62,7 +62,12 @@ export class Draft {
       await checkSize(this.#http, 'file', `files['${name}']`, sizeOf(content), this.#signal);
       opened.set(name, content);
     }
-    for (const [name, content] of opened) await this.#addFile(name, await bytesOf(content, name));
+    for (const [name, content] of opened) {
+      const [bytes, given] = [await bytesOf(content, name), files[name]];
+      this.#http.secrets.noteName(bytes, name);
+      if (typeof given === 'string' || given instanceof URL) this.#http.secrets.noteName(bytes, String(given));
+      await this.#addFile(name, bytes);
+    }
   }
 
   async #addFile(name: string, bytes: Bytes): Promise<void> {

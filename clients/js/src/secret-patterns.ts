@@ -77,6 +77,12 @@ export default {
       "^[&*!`$@][A-Za-z_.`]+\\d?$|^\\$[A-Z_][A-Z0-9_]*$",
       "^(?:(?:[a-z_][a-z0-9_]{0,40}|[A-Z_][A-Z0-9_]{0,40}|[A-Za-z_]{1,40}\\d?)\\??\\.)+(?:[a-z_][a-z0-9_]{0,40}[a-z_]|[A-Z_][A-Z0-9_]{0,40}|[A-Za-z_]{1,40}|(?:[A-Za-z_]*(?:_(?:pass|pwd?|secret|token|key|value)|[a-z](?:Pass|Secret|Token|Key|Value)|_(?:PASS|SECRET|TOKEN|KEY))|pass|secret|token|key|value)(?:word|WORD)?\\d)$"
     ],
+    "reference": [
+      "^\\$[A-Z_][A-Z0-9_]*(?: |$)|^`|^@[\\w.-]+@$"
+    ],
+    "yaml": [
+      "^\\*[\\w-]+$|^![\\w!]+ |^[{\\[]"
+    ],
     "variable": [
       "^(?:[A-Za-z_]*(?:_(?:pass|pwd?|secret|token|key|value)|[a-z](?:Pass|Secret|Token|Key|Value)|_(?:PASS|SECRET|TOKEN|KEY))|pass|secret|token|key|value)(?:word|WORD)?\\d$"
     ]
@@ -84,6 +90,8 @@ export default {
   "literals": {
     "quoted": "(?:SecretStr\\()?[br]?(?:\"([^\"\\n]+)(?:\"|$)|'([^'\\n]+)(?:'|$))",
     "line": "([^\\s\"'][^\\s]*) *(?: [#;][^\\n]*)?(?:\\n|$)",
+    "rest": "([^\\s\"'][^\\n\"']*?) *(?: [#;][^\\n]*)?(?:\\n|$)",
+    "entry": "([^\\s\"',{}\\[\\]]+) *[,}]",
     "word": "([^\\s\"'&;,`\\x00-\\x1f\\x7f-\\xff]+)",
     "element": "([^<\\n]+)</"
   },
@@ -165,10 +173,67 @@ export default {
       "before": "<$",
       "separator": ">",
       "literal": "element",
-      "code": ["expression"],
+      "code": ["reference"],
       "value": "any"
     }
   ],
+  "configuration": {
+    "files": [
+      "\\.(?:ini|cfg|cnf|conf|config|properties|ya?ml|env|txt|sh|bash|zsh)(?:\\.(?:bak|old|orig|dist|local))?$",
+      "^\\.env(?:\\.[a-z_-]{3,})+$",
+      "^[._][a-z]+rc$|^\\.?(?:env|config|credentials|secrets?|settings|s3cfg|boto|dockerfile)$"
+    ],
+    "forms": [
+      {
+        "about": "A line of YAML, or another line with a colon",
+        "before": "^[ #-]*(?:\\w+ )?[\"']?[\\w.-]*$",
+        "separator": "[\"']? *: *(?:&[\\w-]+ +)?",
+        "literal": "rest",
+        "code": ["reference", "yaml"],
+        "value": "any"
+      },
+      {
+        "about": "A line of an INI, properties or env file, also in a comment",
+        "before": "^[\\w .#;/:@-]*$",
+        "separator": " *= *",
+        "literal": "line",
+        "code": ["reference"],
+        "value": "any"
+      },
+      {
+        "about": "A connection string, a query, or a variable before a command",
+        "before": "",
+        "separator": "=",
+        "literal": "word",
+        "code": ["reference"],
+        "value": "any"
+      },
+      {
+        "about": "A line whose value has spaces",
+        "before": "^[\\w .#;/:@-]*$",
+        "separator": " *= *",
+        "literal": "rest",
+        "code": ["reference"],
+        "value": "any"
+      },
+      {
+        "about": "An entry between the braces of YAML",
+        "before": "[{,] *$",
+        "separator": ": +",
+        "literal": "entry",
+        "code": ["reference", "yaml"],
+        "value": "any"
+      },
+      {
+        "about": "A line of a netrc file",
+        "before": "^ *(?:machine \\S+ +)?(?:login \\S+ +)?$",
+        "separator": " +",
+        "literal": "line",
+        "code": ["reference"],
+        "value": "any"
+      }
+    ]
+  },
   "shapes": [
     {
       "name": "url_password",

@@ -19,9 +19,12 @@
  * @property {string[]} identifiers
  * @property {Record<string, string[]>} code
  * @property {Record<string, string>} literals
- * @property {{ before: string, separator: string, literal: string, code: string[], value: string }[]} forms
+ * @property {Form[]} forms
+ * @property {{ files: string[], forms: Form[] }} configuration
  * @property {{ name: string, description: string, word: string, pattern: string }[]} shapes
  */
+
+/** @typedef {{ before: string, separator: string, literal: string, code: string[], value: string }} Form */
 
 /**
  * @typedef {object} Finding
@@ -61,25 +64,36 @@ export class Rules {
   #references;
   #names;
   #placeholders;
-  #identifiers;
+  #configurationFiles;
 
   /** @param {Patterns} patterns */
   constructor(patterns) {
-    const { words, names, values, literals, forms, shapes } = patterns;
+    const { words, names, values, literals, forms, configuration, shapes } = patterns;
     this.#patterns = patterns;
     this.#references = anyOf(patterns.references);
     this.#names = names.map(({ name, value }) => ({ name: anyOf(name), value: anyOf(values[value]) }));
     this.#placeholders = anyOf(patterns.placeholders);
-    this.#identifiers = anyOf(patterns.identifiers);
+    this.#configurationFiles = anyOf(configuration.files);
+    this.identifiers = anyOf(patterns.identifiers);
     this.columnValues = patterns.columnValues;
     this.words = new RegExp([...shapes.map(({ word }) => word), `(?:${words.join('|')})[\\w-]*`].join('|'), 'gi');
     this.shapes = shapes.map((shape) => ({ ...shape, pattern: new RegExp(`^${shape.pattern}`) }));
-    this.forms = forms.map(({ before, separator, literal, code, value }) => ({
+    const compiled = (/** @type {Form} */ { before, separator, literal, code, value }) => ({
       before: new RegExp(before),
       after: new RegExp(`^${separator}${literals[literal]}`),
       code: code.map((kind) => anyOf(patterns.code[kind])),
       value: anyOf(values[value]),
-    }));
+    });
+    this.forms = forms.map(compiled);
+    this.configurationForms = [...configuration.forms.map(compiled), ...this.forms];
+  }
+
+  /**
+   * Whether a file's name, which may have directories, shows that its unquoted values are text and not code.
+   * @param {string} fileName
+   */
+  isConfiguration(fileName) {
+    return this.#configurationFiles.test(fileName.replace(/^.*[/\\]/s, '').toLowerCase());
   }
 
   /**
@@ -98,13 +112,14 @@ export class Rules {
 
   /** @param {string} value */
   isPlaceholder(value) {
-    return value.length < this.#patterns.minLength || this.#placeholders.test(value.toLowerCase()) || this.#identifiers.test(value);
+    return value.length < this.#patterns.minLength || this.#placeholders.test(value.toLowerCase());
   }
 }
 
 /** Scans one stream of bytes. */
 export class Scanner {
   #rules;
+  #isConfiguration;
   #columnValues;
   #columns;
   /**
@@ -122,12 +137,13 @@ export class Scanner {
 
   /**
    * @param {Rules} rules
-   * @param {'file' | 'rows'} kind `rows` for a dataset, where a name whose value varies is a column
+   * @param {'file' | 'configuration' | 'rows'} kind `rows` for a dataset, where a name whose value varies is a column
    * @param {Set<string>} columns shares the names of columns with other scanners
    */
   constructor(rules, kind, columns = new Set()) {
     this.#rules = rules;
-    this.#columnValues = rules.columnValues[kind];
+    this.#isConfiguration = kind === 'configuration';
+    this.#columnValues = rules.columnValues[kind === 'rows' ? 'rows' : 'file'];
     this.#columns = columns;
   }
 
@@ -191,7 +207,8 @@ export class Scanner {
     const secrets = this.#rules.secretValues(name);
     if (secrets === undefined || this.#columns.has(name)) return;
     const [line, rest] = [unescaped((before + ending).slice(0, -name.length)).split('\n').pop() ?? '', unescaped(after)];
-    const form = this.#rules.forms.find((it) => it.after.test(rest) && it.before.test(line));
+    const forms = this.#isConfiguration ? this.#rules.configurationForms : this.#rules.forms;
+    const form = forms.find((it) => it.after.test(rest) && it.before.test(line));
     const value = form?.after.exec(rest)?.slice(1).find(Boolean);
     if (form === undefined || value === undefined || form.code.some((it) => it.test(value))) return;
     const values = this.#values.get(name) ?? new Set();
@@ -206,6 +223,7 @@ export class Scanner {
    * @param {string} value
    */
   #add(name, description, value) {
-    if (!this.#rules.isPlaceholder(value)) this.#found.set(`${name}=${value}`, { name, description, value });
+    if (this.#rules.isPlaceholder(value) || (!this.#isConfiguration && this.#rules.identifiers.test(value))) return;
+    this.#found.set(`${name}=${value}`, { name, description, value });
   }
 }

@@ -49,6 +49,7 @@ export class SecretSearch {
   /** The columns in the jobs so far. The last job of a map may have too few rows to show them. */
   readonly #columns = new Set<string>();
   readonly #bundled = new WeakSet<Bytes>();
+  readonly #configurations = new WeakSet<Bytes>();
 
   /** `allowedNames` are the names of the values that the caller sends on purpose. */
   constructor(key: string, allowedNames: readonly string[] = []) {
@@ -74,10 +75,16 @@ export class SecretSearch {
     this.#bundled.add(content);
   }
 
+  /** Tells the search a name of a file, which may show that its unquoted values are no code. */
+  noteName(content: Bytes, name: string): void {
+    if (RULES.isConfiguration(name)) this.#configurations.add(content);
+  }
+
   /** Returns a file's `content`, or throws a `TypeError` if it has a secret. */
   checked(content: Bytes): Bytes {
     this.#checkKnown(content);
-    if (!this.#bundled.has(content)) this.#checkScanned(new Scanner(RULES, 'file'), [content]);
+    const kind = this.#configurations.has(content) ? 'configuration' : 'file';
+    if (!this.#bundled.has(content)) this.#checkScanned(new Scanner(RULES, kind), [content]);
     return content;
   }
 

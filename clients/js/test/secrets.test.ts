@@ -14,6 +14,7 @@ const KEY = 'made-up-key-5f1c9a7e3b2d4c6a';
 const HAS_KEY = { name: 'TypeError', message: /^Your API key is in the code or data/ };
 const VECTORS = JSON.parse(await readFile(new URL('../../testdata/secrets.json', import.meta.url), 'utf8')) as {
   files: [text: string, names: string[]][];
+  named: [file: string, text: string, names: string[]][];
   rows: [text: string, names: string[]][];
   variables: [name: string, value: string, sent: string, isSecret: boolean][];
 };
@@ -142,6 +143,10 @@ void test('the secrets of the vectors are found', async (t) => {
       assert.deepEqual(await refusedNames(() => new SecretSearch(KEY).checkedJob(JSON.stringify(value))), names, text);
     }
     new SecretSearch(KEY, names).checked(Buffer.from(text));
+  }
+  const { cluster } = await start(t);
+  for (const [file, text, names] of VECTORS.named) {
+    assert.deepEqual(await refusedNames(() => cluster.run(same, { files: { [`lab/${file}`]: new Blob([text]) } })), names, text);
   }
   for (const [text, names] of VECTORS.rows) {
     const padded = Buffer.from(text.padStart(900, '\n').padEnd(1800, '\n'));

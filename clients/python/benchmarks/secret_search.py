@@ -19,7 +19,7 @@ _MAX_FILE_BYTES = 5 << 20
 def list_refused(directory: Path) -> None:
     paths = [it for it in directory.rglob("*") if it.is_file() and set(it.suffixes).isdisjoint(_COMPILED)]
     sizes = {it: size for it in paths if (size := it.stat().st_size) <= _MAX_FILE_BYTES}
-    refused = {it: found for it in sizes if (found := named_secrets(it.read_bytes()))}
+    refused = {it: found for it in sizes if (found := named_secrets(it.read_bytes(), file_name=it.name))}
     for path, findings in refused.items():
         sys.stdout.write(f"  {path.relative_to(directory)}: {findings[0].name} = {findings[0].value[:24]!r}\n")
     sys.stdout.write(f"{directory}: {len(refused)} of {len(sizes):,} files, of {sum(sizes.values()) / 1e6:.0f} MB\n")

@@ -19,6 +19,7 @@ import pytest
 import server
 
 from cluster_client import Cluster, ClusterExecutor, DeviceDiffers, SecretUpload
+from cluster_client._packing._files import _attachments
 from cluster_client._packing._packages._wheels import write_wheel
 from cluster_client._transport import _columns, _storage
 from cluster_client._transport._named_secrets import named_secrets
@@ -205,6 +206,8 @@ def test_the_secrets_of_the_vectors_are_found():
         inline = json.dumps([base64.b64encode(text.encode()).decode()]).encode()
         for content in text.encode(), text.encode("utf-16"), json.dumps(f"\n{text}\n").encode(), inline:
             assert names_of(named_secrets(content, has_base64=True)) == names, text
+    for file_name, text, names in VECTORS["named"]:
+        assert names_of(named_secrets(text.encode(), file_name=f"C:\\lab/{file_name}")) == names, text
     for text, names in VECTORS["rows"]:
         scanner, content = Scanner(is_rows=True), text.center(1500, "\n").encode()
         for start in range(0, len(content), 7):
@@ -248,6 +251,20 @@ def test_a_secret_is_found_by_the_name_of_a_global_a_closure_or_a_parameter(stat
     assert (state.jobs, state.files) == ([], {})
 
 
+@pytest.mark.parametrize("client", [ClusterExecutor, Cluster])
+@pytest.mark.parametrize(
+    "value",
+    [{"db": [{"password": TOKEN}]}, Settings(TOKEN), Login("lab", TOKEN), f"ftp://lab:{TOKEN}@db"],
+    ids=["mapping", "object", "tuple", "url"],
+)
+def test_a_refusal_names_the_global_that_holds_the_secret(state, monkeypatch, client, value):
+    monkeypatch.setitem(globals(), "DB_PASSWORD", None)
+    monkeypatch.setitem(globals(), "CONFIG", value)
+    with client(progress=False) as pool:
+        error = pool.submit(lambda: (MASK, DB_PASSWORD, CONFIG)).exception()
+    assert "password in the variable CONFIG, which" in str(error)
+
+
 def test_a_named_secret_is_refused_in_json_calls_files_and_datasets(state, tmp_path_factory):
     (file := tmp_path_factory.mktemp("caller").resolve() / "settings.yaml").write_text(f"password: {TOKEN}")
     with ClusterExecutor(share=file) as pool, pytest.raises(SecretUpload, match=r"settings\.yaml contains a value for"):
@@ -257,6 +274,16 @@ def test_a_named_secret_is_refused_in_json_calls_files_and_datasets(state, tmp_p
         with pytest.raises(SecretUpload, match="A dataset contains a value for password"):
             cluster.dataset([{"n": n, "password": TOKEN} for n in range(3)])
     assert (state.jobs, state.files, state.datasets) == ([], {}, [])
+
+
+@pytest.mark.parametrize("max_separate", [0, 256])
+def test_the_name_of_a_file_shows_that_its_password_is_no_code(state, monkeypatch, tmp_path_factory, max_separate):
+    monkeypatch.setattr(_attachments, "_MAX_SEPARATE", max_separate)
+    (file := tmp_path_factory.mktemp("caller").resolve() / "db.ini").write_text("password = blue.whale\n")
+    for options in {"share": file}, {"files": {"db": file}}, {"files": {"db.ini": file.read_bytes()}}:
+        with ClusterExecutor(**options) as pool, pytest.raises(SecretUpload, match=r"db\.ini contains a value for"):
+            pool.submit(echo, file).result()
+    assert (state.jobs, state.files) == ([], {})
 
 
 @pytest.mark.parametrize("client", [ClusterExecutor, Cluster])

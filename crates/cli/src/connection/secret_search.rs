@@ -105,6 +105,13 @@ impl SecretSearch {
         }
     }
 
+    /// Returns a search for the content of a file, whose name may show that it has no code.
+    pub(crate) fn of_file(&self, path: &Path) -> Self {
+        let mut search = self.clone();
+        search.scanner.iter_mut().for_each(|it| it.set_file(path));
+        search
+    }
+
     /// Returns a search for known values alone. It is for published code, whose examples have passwords.
     pub(crate) fn of_library(&self) -> Self {
         Self {
@@ -167,7 +174,7 @@ impl SecretSearch {
         subject: &dyn fmt::Display,
         consume: impl FnOnce(&mut dyn Read) -> io::Result<T>,
     ) -> Result<io::Result<T>, Failure> {
-        let (mut search, mut found) = (self.clone(), Ok(()));
+        let (mut search, mut found) = (self.of_file(path), Ok(()));
         let consumed = File::open(path).and_then(|file| {
             consume(&mut Inspected(file, |bytes: &[u8]| {
                 found = search.push(bytes, subject);

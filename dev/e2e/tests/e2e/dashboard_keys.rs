@@ -13,10 +13,11 @@ const IS_OUT: &str = "document.querySelector('#key')?.checkVisibility()";
 const VECTORS: &str = include_str!("../../../../clients/testdata/secrets.json");
 
 /// Posts each vector to the server, and declines each question. Returns the entries that had the wrong outcome.
-const TRY_VECTORS: &str = "async ({ files, rows }, key) => {
+const TRY_VECTORS: &str = "async ({ files, named, rows }, key) => {
     const decline = new MutationObserver(() => document.querySelector('dialog[open]')?.close());
     decline.observe(document.body, { childList: true });
     const wrong = [];
+    files.push(...named.map(([name, text, names]) => [new File([text], name), names]));
     for (const [path, vectors] of [['api/files', files], ['api/datasets?format=lines', rows]]) {
         for (const [body, names] of vectors) {
             const said = await late('sendRequest', key, path, { method: 'POST', body }).then(() => '', String);

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import Future
+from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeVar
 
@@ -132,8 +133,8 @@ class Cluster(BaseExecutor):
         path = Path(program)
         blobs: list[Blob] = []
 
-        def add(content: bytes | str | Path) -> str:
-            blobs.append(self._uploads.blob(content))
+        def add(content: bytes | str | Path, file_name: str = "") -> str:
+            blobs.append(replace(self._uploads.blob(content), name=file_name))
             return blobs[-1].hash
 
         language = _LANGUAGES.get(path.suffix.lower())
@@ -161,7 +162,7 @@ class Cluster(BaseExecutor):
             "units": units,
             "unitsPerShard": units_per_shard,
             "args": args,
-            "files": {it: add(content) for it, content in contents.items()} or None,
+            "files": {it: add(content, it) for it, content in contents.items()} or None,
             "packages": [*found.names, *map(add, found.wheels)] or None,
             "reducer": _reducer(reducer) if isinstance(reducer, str) else reducer,
             "maxFailures": max_failures,

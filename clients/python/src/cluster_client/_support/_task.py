@@ -26,6 +26,8 @@ class Blob:
     stored_size: int = 0
     #: The original file, if `content` is a function that returns a copy of it. Used to name the file in messages.
     path: Path | None = None
+    #: The file's name on devices, which may tell the search for secrets its kind.
+    name: str = ""
 
     def read(self) -> bytes:
         if isinstance(self.content, bytes):

@@ -10,7 +10,8 @@ import json
 import re
 from collections.abc import Iterable
 from importlib import resources
-from typing import NamedTuple
+from pathlib import PureWindowsPath
+from typing import Any, NamedTuple
 
 PATTERNS = json.loads(resources.files(__package__).joinpath("secret_patterns.json").read_text("utf-8"))
 
@@ -46,21 +47,31 @@ class _Rules:
         # Matching the rest of the name and its end here saves a step in Python for each word in prose.
         ending = rb"""[\w-]{0,64}(?=["'\\=:>|?\x94]|[ \t]+(?:[=:<|?]|[^\s0-9]{0,64}[0-9]))"""
         self.words = [re.compile(re.escape(it.encode()) + ending) for it in PATTERNS["words"]]
+        self.configuration_words = [re.compile(re.escape(it.encode()) + rb"[\w-]{0,64}") for it in PATTERNS["words"]]
+        self.configuration_files = any_of(PATTERNS["configuration"]["files"])
         self.references = any_of(PATTERNS["references"])
         self.values = {kind: any_of(it) for kind, it in PATTERNS["values"].items()}
         self.names = [(any_of(it["name"]), self.values[it["value"]]) for it in PATTERNS["names"]]
         self.placeholders, self.identifiers = any_of(PATTERNS["placeholders"]), any_of(PATTERNS["identifiers"])
         self.code = {kind: any_of(it) for kind, it in PATTERNS["code"].items()}
-        self.forms = [
-            (any_of([it["before"]]), any_of([it["separator"] + PATTERNS["literals"][it["literal"]]]), it)
-            for it in PATTERNS["forms"]
-        ]
+        self.forms = [*map(_compiled_form, PATTERNS["forms"])]
+        self.configuration_forms = [*map(_compiled_form, PATTERNS["configuration"]["forms"]), *self.forms]
         self.shapes = [
             (re.compile(re.escape(it["word"].encode())), any_of([it["pattern"]]), it) for it in PATTERNS["shapes"]
         ]
 
 
+def _compiled_form(form: dict[str, Any]) -> tuple[re.Pattern[str], re.Pattern[str], dict[str, Any]]:
+    """Returns the patterns of the text before and after a name, with the form."""
+    return any_of([form["before"]]), any_of([form["separator"] + PATTERNS["literals"][form["literal"]]]), form
+
+
 _rules = functools.cache(_Rules)
+
+
+def is_configuration(file_name: str) -> bool:
+    """Whether a file's name, which may have directories, shows that its unquoted values are text and not code."""
+    return bool(file_name and _rules().configuration_files.search(PureWindowsPath(file_name).name.lower()))
 
 
 def snake_case(name: str) -> str:
@@ -79,10 +90,13 @@ def secret_values(name: str) -> re.Pattern[str] | None:
 class Scanner:
     """Scans one stream of bytes."""
 
-    def __init__(self, *, is_rows: bool = False, columns: set[str] | None = None) -> None:
+    def __init__(self, *, is_rows: bool = False, file_name: str = "", columns: set[str] | None = None) -> None:
         """With `is_rows`, the stream is a dataset. `columns` shares the names of columns with other scanners."""
         self._columns = set() if columns is None else columns
-        self._rules = _rules()
+        self._rules = rules = _rules()
+        self._is_configuration = is_configuration(file_name)
+        self._words = rules.configuration_words if self._is_configuration else rules.words
+        self._forms = rules.configuration_forms if self._is_configuration else rules.forms
         self._column_values: int = PATTERNS["columnValues"]["rows" if is_rows else "file"]
         #: The different values under each name, until they are enough for a column.
         self._values: dict[str, set[str]] = {}
@@ -122,9 +136,9 @@ class Scanner:
             self._found[Finding(name, f"a value for {name}", value)] = None
 
     def _is_placeholder(self, value: str) -> bool:
-        rules = self._rules
-        is_short = len(value) < PATTERNS["minLength"]
-        return is_short or bool(rules.placeholders.search(value.lower()) or rules.identifiers.search(value))
+        if len(value) < PATTERNS["minLength"] or self._rules.placeholders.search(value.lower()):
+            return True
+        return not self._is_configuration and bool(self._rules.identifiers.search(value))
 
     def _scan(self, end: int) -> None:
         """Judges the words that begin before `end`, and drops the bytes that later words do not need."""
@@ -132,7 +146,7 @@ class Scanner:
         if end <= start:
             return
         lower = content.lower()
-        for word in self._rules.words:
+        for word in self._words:
             for hit in word.finditer(lower, start):
                 if hit.start() < end:
                     self._judge_name(content, hit.start(), hit.end())
@@ -156,7 +170,7 @@ class Scanner:
             return
         before = _text(content[word - len(left) : end - len(name)]).rpartition("\n")[2]
         after = _text(content[end : word + _AFTER])
-        for start_of_form, rest_of_form, form in self._rules.forms:
+        for start_of_form, rest_of_form, form in self._forms:
             if (found := rest_of_form.match(after)) and start_of_form.search(before):
                 value = found[found.lastindex or 0]
                 if not any(self._rules.code[it].search(value) for it in form["code"]):

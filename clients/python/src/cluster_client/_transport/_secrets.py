@@ -116,10 +116,10 @@ class Secrets:
 
         return Scan(content, frozenset(it for it in self._sources if any(map(occurs, _patterns(it)))))
 
-    def scan_file(self, content: bytes) -> Scan:
+    def scan_file(self, content: bytes, name: str) -> Scan:
         """Does the same as `scan`, and also finds secrets by their names."""
         scan = self.scan(content)
-        return scan._replace(findings=named_secrets(scan.content, has_base64=_BYTES_FIELD in content))
+        return scan._replace(findings=named_secrets(scan.content, file_name=name, has_base64=_BYTES_FIELD in content))
 
     def scan_job(self, content: bytes) -> Scan:
         """Does the same as `scan_file` for the JSON of a job."""
@@ -136,7 +136,7 @@ class Secrets:
             return self.scan(content)
         # The examples and tests of published packages have passwords, which are no secrets.
         is_own = any(it.filename.endswith("/WHEEL") and UNPUBLISHED_WHEEL in text for it, text in members)
-        scans = [self.scan_file(original) if is_own else self.scan(original) for _, original in members]
+        scans = [self.scan_file(text, it.filename) if is_own else self.scan(text) for it, text in members]
         if any(scan.content is not original for scan, (_, original) in zip(scans, members)):
             file = io.BytesIO()
             with zipfile.ZipFile(file, "w") as wheel:

@@ -22,7 +22,7 @@ from .._support._task import Blob
 from .._support._values import check_items, to_json
 from ._api import SIZE_REMEDIES, ApiClient
 from ._resumable import put
-from ._secret_scanner import Finding, Scanner
+from ._secret_scanner import Finding, Scanner, is_configuration
 from ._secrets import Scan, Secrets
 
 _T = TypeVar("_T")
@@ -70,6 +70,8 @@ class _Scanned(NamedTuple):
     hash: str
     secrets: frozenset[str]
     findings: Iterable[Finding]
+    #: The name with which it was scanned as a configuration file, or an empty string.
+    configuration_name: str
 
 
 class Uploads:
@@ -263,25 +265,26 @@ class Uploads:
 
     def _without_key(self, blob: Blob, env: Mapping[str, str | None] | None) -> Blob:
         """Masks the API key in a blob, or raises for a secret. Each is searched once, however many jobs use it."""
-        if (scanned := self._scanned.get(blob.hash)) is None:
+        path = blob.content if isinstance(blob.content, Path) else blob.path
+        name = next(filter(is_configuration, (blob.name, path.name if path else "")), "")
+        if (scanned := self._scanned.get(blob.hash)) is None or (name and not scanned.configuration_name):
             content = self._read(blob)
-            scan = self._scan(blob, content)
+            scan = self._scan(blob, content, name)
             digest = blob.hash if scan.content is content else _digest([scan.content])
-            scanned = self._scanned[blob.hash] = _Scanned(digest, scan.secrets, scan.findings)
+            scanned = self._scanned[blob.hash] = _Scanned(digest, scan.secrets, scan.findings, name)
         if scanned.hash == blob.hash and not scanned.secrets and not scanned.findings:
             return blob
-        path = blob.content if isinstance(blob.content, Path) else blob.path
-        subject = f"The file {path}" if path else "A call"
+        subject = f"The file {path or blob.name}" if path or blob.name else "A call"
         self._secrets.report(subject, scanned.secrets, env)
         self._secrets.report_findings(subject, scanned.findings, env)
         if scanned.hash == blob.hash:
             return blob
         self._secrets.report_key(subject)
-        return Blob(scanned.hash, lambda: self._scan(blob, blob.read()).content, blob.size or blob.stored_size)
+        return Blob(scanned.hash, lambda: self._scan(blob, blob.read(), name).content, blob.size or blob.stored_size)
 
-    def _scan(self, blob: Blob, content: bytes) -> Scan:
+    def _scan(self, blob: Blob, content: bytes, name: str) -> Scan:
         is_wheel = isinstance(blob.content, Path) and blob.content.suffix == ".whl"
-        return self._secrets.scan_wheel(content) if is_wheel else self._secrets.scan_file(content)
+        return self._secrets.scan_wheel(content) if is_wheel else self._secrets.scan_file(content, name)
 
     def _send(self, blobs: Iterable[Blob]) -> None:
         """Uploads the blobs that were not sent before, several at a time. Raises `UploadFailed`."""

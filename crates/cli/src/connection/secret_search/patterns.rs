@@ -27,6 +27,7 @@ pub(super) struct Patterns {
     pub(super) code: BTreeMap<String, AnyOf>,
     pub(super) literals: BTreeMap<String, String>,
     pub(super) forms: Vec<Form>,
+    pub(super) configuration: Configuration,
     pub(super) shapes: Vec<Shape>,
     pub(super) variables: Variables,
 }
@@ -50,6 +51,12 @@ pub(super) struct Form {
     pub(super) literal: String,
     pub(super) code: Vec<String>,
     pub(super) value: String,
+}
+
+#[derive(Deserialize)]
+pub(super) struct Configuration {
+    pub(super) files: AnyOf,
+    pub(super) forms: Vec<Form>,
 }
 
 #[derive(Deserialize)]

@@ -3,6 +3,7 @@
 //! Both clients have the same algorithm, which `docs/dev/SECRETS.md` describes.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
 use std::sync::LazyLock;
 
 use aho_corasick::{AhoCorasick, Input, MatchKind};
@@ -28,13 +29,14 @@ static WORDS: LazyLock<AhoCorasick> = LazyLock::new(|| {
     words.expect("a few words are far below the automaton's limits")
 });
 
-/// Each form, with the patterns of the text before and after its name.
+/// Each form, with the patterns of the text before and after its name. The forms of configuration files come first.
 static FORMS: LazyLock<Vec<(&Form, AnyOf, AnyOf)>> = LazyLock::new(|| {
     let with_patterns = |form: &'static Form| {
         let after = anchored(&[&*form.separator, &PATTERNS.literals[&form.literal]].concat());
         (form, vec![form.before.clone()].into(), after)
     };
-    PATTERNS.forms.iter().map(with_patterns).collect()
+    let forms = PATTERNS.configuration.forms.iter().chain(&PATTERNS.forms);
+    forms.map(with_patterns).collect()
 });
 
 static SHAPES: LazyLock<Vec<(&Shape, AnyOf)>> = LazyLock::new(|| {
@@ -56,6 +58,8 @@ pub(super) struct Finding {
 pub(super) struct Scanner {
     /// A name with this many different values is a column of a table.
     column_values: usize,
+    /// Whether unquoted values are text and not code.
+    is_configuration: bool,
     values: BTreeMap<String, BTreeSet<Vec<u8>>>,
     found: BTreeSet<Finding>,
     /// A cache of [`secret_values`].
@@ -70,6 +74,7 @@ impl Scanner {
     pub(super) const fn new(column_values: usize) -> Self {
         Self {
             column_values,
+            is_configuration: false,
             values: BTreeMap::new(),
             found: BTreeSet::new(),
             names: BTreeMap::new(),
@@ -77,6 +82,12 @@ impl Scanner {
             start: 0,
             is_utf_16: None,
         }
+    }
+
+    /// Tells the scanner the stream's file, whose name may show that it has no code.
+    pub(super) fn set_file(&mut self, path: &Path) {
+        let name = path.file_name().unwrap_or_default().to_ascii_lowercase();
+        self.is_configuration = (PATTERNS.configuration.files).matches(name.as_encoded_bytes());
     }
 
     /// Scans the next bytes, except for the last few, whose context is incomplete.
@@ -121,6 +132,9 @@ impl Scanner {
                 Some((shape, pattern)) => judge_shape(shape, pattern, after),
                 None => self.judge_name(before, after),
             };
+            let is_identifier =
+                |it: &Finding| !self.is_configuration && PATTERNS.identifiers.matches(&it.value);
+            let finding = finding.filter(|it| !is_identifier(it));
             self.found.extend(finding);
         }
         held.drain(..end.saturating_sub(BEFORE_BYTES));
@@ -140,7 +154,11 @@ impl Scanner {
         }
         let (before, after) = (unescaped(before), unescaped(after));
         let line = before.rsplit(|it| *it == b'\n').next()?;
-        let (form, value) = FORMS.iter().find_map(|(form, start, rest)| {
+        let forms = match self.is_configuration {
+            true => &FORMS[..],
+            false => &FORMS[PATTERNS.configuration.forms.len()..],
+        };
+        let (form, value) = forms.iter().find_map(|(form, start, rest)| {
             Some((form, rest.group(&after).filter(|_| start.matches(line))?))
         })?;
         if form.code.iter().any(|it| PATTERNS.code[it].matches(value)) {
@@ -191,9 +209,7 @@ fn secret_values(name: &str) -> Option<&'static AnyOf> {
 }
 
 fn is_placeholder(value: &[u8]) -> bool {
-    value.len() < PATTERNS.min_length
-        || PATTERNS.placeholders.matches(value.to_ascii_lowercase())
-        || PATTERNS.identifiers.matches(value)
+    value.len() < PATTERNS.min_length || PATTERNS.placeholders.matches(value.to_ascii_lowercase())
 }
 
 /// Undoes the escapes of any number of JSON strings around a text. Also drops carriage returns, and makes tabs spaces.

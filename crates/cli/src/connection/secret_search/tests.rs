@@ -7,6 +7,7 @@ use super::*;
 #[derive(Deserialize)]
 struct Vectors {
     files: Vec<(String, Vec<String>)>,
+    named: Vec<(String, String, Vec<String>)>,
     rows: Vec<(String, Vec<String>)>,
     variables: Vec<(String, String, String, bool)>,
 }
@@ -16,8 +17,7 @@ fn vectors() -> Vectors {
     serde_json::from_str(json).unwrap()
 }
 
-fn names(content: &[u8], column_values: usize, chunk_bytes: usize) -> Vec<String> {
-    let mut scanner = Scanner::new(column_values);
+fn names(mut scanner: Scanner, content: &[u8], chunk_bytes: usize) -> Vec<String> {
     content.chunks(chunk_bytes).for_each(|it| scanner.push(it));
     scanner.finish();
     Vec::from_iter(BTreeSet::from_iter(
@@ -38,9 +38,19 @@ fn scanner_finds_the_secrets_of_the_vectors() {
                 (serde_json::to_vec(&padded).unwrap(), 4096),
                 (Vec::from_iter(wide.flat_map(u16::to_le_bytes)), 4096),
             ] {
-                assert_eq!(names(&content, limit, chunk_bytes), expected, "{text}");
+                let found = names(Scanner::new(limit), &content, chunk_bytes);
+                assert_eq!(found, expected, "{text}");
             }
         }
+    }
+}
+
+#[test]
+fn name_of_a_file_shows_that_its_values_are_no_code() {
+    for (name, text, expected) in vectors().named {
+        let mut scanner = Scanner::new(PATTERNS.column_values.file);
+        scanner.set_file(&Path::new("lab").join(name));
+        assert_eq!(names(scanner, text.as_bytes(), 7), expected, "{text}");
     }
 }
 

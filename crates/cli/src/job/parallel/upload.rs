@@ -100,7 +100,7 @@ fn separate_files<'t>(tasks: impl Iterator<Item = &'t Task>) -> Vec<PathBuf> {
 fn inline(path: &Path, secrets: &SecretSearch) -> Result<Value, Failure> {
     let bytes = fs::read(path).map_err(|error| unreadable(path, &error))?;
     // The search of the dataset would not find a secret in base64, and could not name its file.
-    secrets.check_bytes(&bytes, path.display())?;
+    secrets.of_file(path).check_bytes(&bytes, path.display())?;
     Ok(match String::from_utf8(bytes) {
         Ok(text) => text.into(),
         Err(error) => json!({"$bytes": BASE64.encode(error.as_bytes())}),

@@ -154,4 +154,4 @@ class BatchOptions:
         files = expanded(self.options.files)
         if will_upload:
             self.uploads.check_files(files.values())
-        return {name: self._fixed.get(name) or self.uploads.blob(it) for name, it in files.items()}
+        return {name: replace(self._fixed.get(name) or self.uploads.blob(it), name=name) for name, it in files.items()}

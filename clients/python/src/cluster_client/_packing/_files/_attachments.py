@@ -10,6 +10,8 @@ from typing import Any
 
 from ..._errors import ClusterError
 from ..._support._task import Blob
+from ..._transport._named_secrets import named_secrets
+from ..._transport._secret_scanner import is_configuration
 from ..._transport._storage import Uploads
 from ._report import Shortage, malformed
 from ._snapshot import SharedFiles
@@ -96,7 +98,7 @@ class Attachments:
         remaining = 0
         for path, file in files.items():
             uploads.check_size(file.path, file.size)
-            if len(separate) < _MAX_SEPARATE or file.size > _SMALL_BYTES:
+            if len(separate) < _MAX_SEPARATE or file.size > _SMALL_BYTES or _may_have_secret(path, file.blob()):
                 separate[path] = file.blob()
                 continue
             if file.size > remaining:
@@ -110,6 +112,11 @@ class Attachments:
             "bundles": [{"$file": it.hash} for it in bundles],
         }
         return fields, [*separate.values(), *bundles]
+
+
+def _may_have_secret(path: str, blob: Blob) -> bool:
+    """Whether a file has a secret that only its name reveals. The search of a bundle would miss that."""
+    return is_configuration(path) and bool(named_secrets(blob.read(), file_name=path))
 
 
 def _bundle(contents: dict[str, bytes]) -> bytes:
