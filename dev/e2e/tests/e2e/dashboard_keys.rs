@@ -13,7 +13,7 @@ const IS_OUT: &str = "document.querySelector('#key')?.checkVisibility()";
 const VECTORS: &str = include_str!("../../../../clients/testdata/secrets.json");
 
 /// Posts each vector to the server, and declines each question. Returns the entries that had the wrong outcome.
-const TRY_VECTORS: &str = "async ({ files, named, rows }, key) => {
+const TRY_VECTORS: &str = "async ({ files = [], named = [], rows = [] }, key) => {
     const decline = new MutationObserver(() => document.querySelector('dialog[open]')?.close());
     decline.observe(document.body, { childList: true });
     const wrong = [];
@@ -124,10 +124,15 @@ async fn secrets_are_sent_only_on_purpose_and_names_are_checked() -> Result<()> 
     let cluster = Cluster::start().await?;
     let page = open_at(&cluster, "new").await?;
     let key = "sessionStorage.cluster_client_token";
-    let wrong = page
-        .evaluate(&format!("({TRY_VECTORS})({VECTORS}, {key})"))
-        .await?;
-    assert_eq!(wrong, json!([]));
+    let vectors: Value = serde_json::from_str(VECTORS)?;
+    // One evaluation has a time limit, which all vectors together can exceed on a busy machine.
+    for section in ["files", "named", "rows"] {
+        for part in vectors[section].as_array().expect("a list").chunks(8) {
+            let part = json!({section: part});
+            let script = format!("({TRY_VECTORS})({part}, {key})");
+            assert_eq!(page.evaluate(&script).await?, json!([]));
+        }
+    }
 
     let store = format!("({STORE_WITH_BREAK})({key})");
     assert_eq!(page.evaluate(&store).await?, true);
