@@ -30,7 +30,7 @@ for (const name of process.argv.length > 2 ? process.argv.slice(2) : all) {
   let [interpreted, compiled] = [Infinity, Infinity];
   for (let round = 0; round < ROUNDS; round += 1) {
     // Each text is a new program, whose code is cold.
-    const [off, on] = [await measure(name, `# ${round}`), await measure(name, `# ${round}\n# compiler: on`)];
+    const [off, on] = [await measure(name, `# ${round}\n# compiler: off`), await measure(name, `# ${round}`)];
     assert.deepEqual(on.value, off.value);
     [interpreted, compiled] = [Math.min(interpreted, off.ms), Math.min(compiled, on.ms)];
   }

@@ -5,8 +5,8 @@ import { job, startExecutor } from './executor.mjs';
 
 const HOT = 'def hot(n):\n  total = 0\n  for i in range(n): total += i * i % 7\n  return total\n';
 const [ITERATIONS, TOTAL] = [700_000, 1_400_000];
-const ON = '# compiler: on\n';
-const hot = (head = ON) => job(`${head}${HOT}def run(): return hot(${ITERATIONS})`);
+const OFF = '# compiler: off\r\n';
+const hot = (head = '') => job(`${head}${HOT}def run(): return hot(${ITERATIONS})`);
 
 /** Starts an executor. Its `compiled` counts the functions in the table, apart from the host's own. */
 async function start(t, first) {
@@ -19,31 +19,51 @@ async function start(t, first) {
   return { ...executor, functions };
 }
 
-test('hot code is compiled if its job asks for that, and is freed with its code object', async (t) => {
-  const { call, functions } = await start(t, hot(''));
-  assert.equal(await call(hot('')), TOTAL);
+test('hot code is compiled unless its job switches that off, and is freed with its code object', async (t) => {
+  const { call, functions } = await start(t, hot(OFF));
+  assert.equal(await call(hot(OFF)), TOTAL);
   assert.equal(functions().length, 0);
   assert.equal(await call(hot()), TOTAL);
   assert.equal(functions().length, 1);
-  const shortLived = `${ON}def run():\n  scope = {}\n  exec(${JSON.stringify(HOT)}, scope)\n  return scope.pop('hot')(${ITERATIONS})`;
+  const shortLived = `def run():\n  scope = {}\n  exec(${JSON.stringify(HOT)}, scope)\n  return scope.pop('hot')(${ITERATIONS})`;
   for (let round = 0; round < 3; round += 1) assert.equal(await call(job(shortLived)), TOTAL);
   assert.equal(functions().length, 1);
 
-  const deep = `${ON}import sys\nsys.setrecursionlimit(10**6)
-def depth(n): return 0 if n == 0 else depth(n - 1) + n * n % 7 * 2 // 2 + (n & 0) * (n | 1)\ndef run(): return depth(${ITERATIONS / 2})`;
+  const deep = `import sys\nsys.setrecursionlimit(10**6)
+def depth(n): return 0 if n == 0 else n * n % 7 * 2 // 2 + (n & 0) * (n | 1) + depth(n - 1)\ndef run(): return depth(${ITERATIONS / 2})`;
   assert.equal(await call(job(deep)), TOTAL / 2);
   assert.equal(functions().length, 2);
 
   const modules = t.mock.method(WebAssembly, 'Module', function refuse() {
     throw new RangeError('out of memory');
   });
-  assert.equal(await call(hot(`${ON}# another program\n`)), TOTAL);
+  assert.equal(await call(hot('# another program\n')), TOTAL);
   assert.ok(modules.mock.callCount() > 0);
   assert.equal(functions().length, 2);
 });
 
+test('code that would gain nothing is never translated, and a function that has begun to lose is freed', async (t) => {
+  const code = `def step(total, i): return total + i * i % 7
+def run(item):
+  total, is_slow = 0, item == 'slow'
+  for i in range(${ITERATIONS}):
+    if is_slow or i % 256 == 0: ''${'.strip()'.repeat(12)}
+    total = step(total, i)
+  return total`;
+  const hasItems = true;
+  const { call, functions } = await start(t, job(code, { hasItems }));
+  const modules = t.mock.method(WebAssembly, 'Module');
+  assert.equal(await call(job(`${code}\n# another program`, { hasItems }), 'slow'), TOTAL);
+  assert.equal(modules.mock.callCount(), 0);
+  // The short function is inlined.
+  assert.equal(await call(job(code, { hasItems }), 'fast'), TOTAL);
+  assert.equal(functions().length, 1);
+  assert.equal(await call(job(code, { hasItems }), 'slow'), TOTAL);
+  assert.equal(functions().length, 0);
+});
+
 test('a rollback frees the functions that were compiled since, and a fresh process has the same addresses', async (t) => {
-  const loaded = job(`${ON}# tasks per interpreter: 2\n${HOT}def run(): return [hot(${ITERATIONS}), id([]), id(hot(9) * 0.5)]`);
+  const loaded = job(`# tasks per interpreter: 2\n${HOT}def run(): return [hot(${ITERATIONS}), id([]), id(hot(9) * 0.5)]`);
   const { call, functions } = await start(t, loaded);
   const rounds = [];
   for (let round = 0; round < 3; round += 1) {
@@ -57,7 +77,7 @@ test('a rollback frees the functions that were compiled since, and a fresh proce
 });
 
 test('compiled code that finds no memory for a number ends in MemoryError', async (t) => {
-  const code = `${ON}import ctypes
+  const code = `import ctypes
 malloc, free = ctypes.CDLL(None).malloc, ctypes.CDLL(None).free
 def fill(items, spare):
   try:
@@ -67,7 +87,7 @@ def fill(items, spare):
     return items.index(None)
 def run():
   items, blocks, spare = [None] * 1_000_000, [], [bytes(2**22)]
-  fill([None] * 300_000, [])
+  fill([None] * 800_000, [])
   for size in 2**28, 2**24, 2**22:
     while block := malloc(size): blocks.append(block)
   count = fill(items, spare)

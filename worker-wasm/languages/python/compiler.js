@@ -2,8 +2,8 @@
 // The host of the just-in-time compiler (`docs/dev/COMPILER.md`). It runs the translator, and keeps the table of compiled
 // functions, which is apart from the dynamic linker's. Python's memory says which slots are in use.
 
-/** The line with which a program asks for the compiler. Without it, the fast loop runs all code. */
-const COMPILER_DIRECTIVE = /^# compiler: on\r?$/m;
+/** The line with which a program switches the compiler off. The fast loop then runs all code. */
+const COMPILER_DIRECTIVE = /^# compiler: off[ \t]*$/m;
 
 /**
  * @typedef {object} CompilerProbes What tests add. `compiler/src/host.rs` and `module.rs` describe the first two.
@@ -38,16 +38,16 @@ class Compiler {
 
   /** @param {string} program the source of the job that runs next */
   select(program) {
-    this.wasm.compiled_switch(COMPILER_DIRECTIVE.test(program));
+    this.wasm.compiled_switch(!COMPILER_DIRECTIVE.test(program));
   }
 
   /**
-   * Fills a slot with the compiled form of a code object, or empties it for the address 0.
-   * @type {(code: number, sites: number, slot: number) => number} Returns the module's size, or 0 if there is none.
+   * Fills a slot with the compiled form of the code that has this feedback, or empties it for the address 0.
+   * @type {(feedback: number, slot: number) => number} Returns the module's size, or 0 if there is none.
    */
-  replace(code, sites, slot) {
+  replace(feedback, slot) {
     try {
-      const bytes = code === 0 ? undefined : this.translate(code, sites, this.functions.has(slot));
+      const bytes = feedback === 0 ? undefined : this.translate(feedback);
       const imports = { python: this.wasm, tests: { probe: this.probes?.probe ?? 0 } };
       const instance = bytes && new WebAssembly.Instance(new WebAssembly.Module(bytes), imports);
       this.put(slot, /** @type {Function | undefined} */ (instance?.exports.run));
@@ -60,8 +60,8 @@ class Compiler {
     }
   }
 
-  /** @type {(code: number, sites: number, isRecompiled: boolean) => Uint8Array<ArrayBuffer> | undefined} */
-  translate(code, sites, isRecompiled) {
+  /** @type {(feedback: number) => Uint8Array<ArrayBuffer> | undefined} */
+  translate(feedback) {
     /** @type {(start: number, length: number) => Uint8Array<ArrayBuffer>} */
     const read = (start, length) => new Uint8Array(this.translator?.memory.buffer, start, length).slice();
     const host = {
@@ -71,7 +71,7 @@ class Compiler {
     };
     this.translator ??= new WebAssembly.Instance(new WebAssembly.Module(this.translatorBytes), { python: this.wasm, host }).exports;
     this.translated = undefined;
-    this.translator.translate(code, sites, isRecompiled, this.probes !== undefined);
+    this.translator.translate(feedback, this.probes !== undefined);
     return this.translated;
   }
 

@@ -1,9 +1,11 @@
 """Each form of the compiler, compiled for ordinary operands and then run on others. Every guard must matter here."""
 
+import collections
 import ctypes
 import gc
 import itertools
 import math
+import random
 import sys
 import types
 import weakref
@@ -27,6 +29,18 @@ OWNERS = """
     Plain(1.5) ; Plain(0) ; Plain(Noisy(1)) ; Slotted(1.5) ; Slotted(0) ; Child(2.5) ; Guarded(1.5)
     with_dict(Plain(1.5)) ; without_values(Plain(1.5)) ; watched(Plain(1.5)) ; math ; module(pi=3) ; 5
 """
+CONTAINERS = """
+    {} ; {1: Noisy(1), 300: 2.5, -300: 1, 'a': 3, (1, 2): 4} ; {1, -300, 'a'} ; [1, 2.5, -300] ; ('a', Noisy(1)) ; 'ab'
+    collections.defaultdict(list, {1: 2}) ; Globals(value=1) ; vars(Plain(1.5)) ; 5
+"""
+KEYS = "1 ; 300 ; 1.0 ; 2.5 ; 'a' ; 'value' ; 'first' ; (1, 2) ; [] ; Int(300) ; math.nan"
+TEXTS = "'' ; 'ab' ; 'ac' ; ''.join('ab') ; 'äb' ; 'ab' * 99 ; b'ab' ; 1 ; Items()"
+ITERATORS = """
+    zip([1000, 2.5], 'ab') ; zip([1], [2], [3]) ; zip([1, 2], [3], strict=True) ; zip() ; [(1, 2)] ; enumerate([])
+    enumerate([Noisy(1), Noisy(2)]) ; enumerate('ab', 2**31 - 1) ; {1: Noisy(1), 2: 2.5}.items() ; {'ab': 1}
+    {1: (Noisy(1), 2)}.values() ; zip(map(Noisy, 'ab'), range(999, 2000)) ; (it for it in ['ab'])
+"""
+ON_ITERATORS = ["zip(range(999), 'abcd'), 0", "enumerate([0.5] * 4), 0", "dict.fromkeys('abcd').items(), 0"]
 #: These run one after another, each before a call with the ordinary operands. A change of the globals' keys hides any
 #: later change, since the first guard then fails.
 CHANGES = """
@@ -84,6 +98,41 @@ FORMS = [
     ("return a.method(b)", ["Plain(1.5), 0", "Slotted(1.5), 0"], OWNERS, "0"),
     ("return a.method(b)", ["Owner(), 0"], "with_method(Owner())", "0"),
     ("a.first = b * 2\nreturn a.first", ["Plain(1.5), 1.5", "Slotted(1.5), 300", "Owner(), 1.5"], OWNERS, "1.5 ; 300"),
+    ("return a[b]", ["{1: 2}, 1", "{'a': 2}, 'a'"], CONTAINERS, KEYS),
+    ("return a[-b], -b not in a", ["{-300: 2}, 300"], CONTAINERS, KEYS),
+    ("return b in a", ["{1}, 1", "[0, 1], 1", "'ab', 'a'"], CONTAINERS, KEYS),
+    ("return a == b, a != b", ["'ab', 'ac'"], TEXTS, TEXTS),
+    *[(f"a.append({it})", ["[], 300"], SEQUENCES, "300 ; 2.5") for it in ("b", "b * b", "[b]", "'text'")],
+    ("a.append(made(b))", ["[], int"], "[] ; Items() ; collections.deque() ; bytearray()", "int ; Finalised"),
+    ("made(a).append(b)\nreturn lines.append('after')", ["lambda: UNSEEN, 0"], "list ; lambda: [Noisy(1)]", "0"),
+    ("return [(y, x) for x, y in a]", ON_ITERATORS, ITERATORS, "0"),
+    ("for it in a:\n if b: a[it * 2] = it\nreturn it", ["dict.fromkeys('abcd'), 0"], "{'a': 1, 'b': 2}", "0 ; 1"),
+    ("return a() * 2, a()", ["seeded().random, 0"], "seeded().random ; seeded().getrandbits ; int ; seeded", "0"),
+    ("return a.random() < b, a.random()", ["seeded(), 0.5"], "seeded() ; module(random=int)", "0.5 ; None"),
+    # Calls that are inlined, or nearly could be.
+    *[
+        (f"def leaf(x, y):\n {body}\nreturn leaf({arguments})", ["7, 3", "1.5, 2.5"], NUMBERS, "3 ; 2.5 ; 2**62")
+        for body, arguments in [
+            ("z = x * y; x, y = y, z - x; return -x + y * value", "a, b"),
+            ("return abs(x) % min(y, y + y)", "-a, b * 2"),
+            ("return not (z := x) < sqrt(y) * z", "leaf(a, b) * a, b"),
+            ("return x", "a * 1000, b"),
+            ("return x is x", "a * 1000, b"),
+            ("return x if y > 2.75 else -y", "a, b"),
+        ]
+    ],
+    ("def leaf(x): return x * b\nif not a: del b\nreturn leaf(a)", ["7, 3"], "0 ; 7 ; 2.5", "3 ; 2.5"),
+    ("def leaf(x): return x.first\nx = leaf(a)\na = None\nreturn x", ["Plain(1.5), 0"], OWNERS, "0"),
+    ("def leaf(x, y): return x[y]\nreturn leaf(a, b)", ["{1: 2}, 1", "[1, 2], 1"], CONTAINERS, KEYS),
+    ("return a.method(-b)", ["Owner(), 300"], f"with_method(Owner()) ; {OWNERS}", "300"),
+    ("return with_own_globals(a)", ["1.5, 0"], NUMBERS, "0"),
+    ("return a(b)", ["halved, 1.5"], "halved ; lambda x: -x ; lambda: 0 ; abs ; Plain ; monitored(halved)", "1.5"),
+    (
+        "def leaf(x): return -x\ntry: x = leaf(a)\nexcept RecursionError: return\nreturn form(a, b - 1) if b else x",
+        ["1.5, 1"],
+        "1.5",
+        "10**5",
+    ),
     ("return value", ["0, 0"], "0", "0"),
     ("return min(-a, -b), max(-a, -b)", ["1, 2"], "1", "2"),
 ]
@@ -111,6 +160,29 @@ class Globals(dict):
 
 
 SHARED = [1, 2]
+UNSEEN = []
+MONITORING_TOOL = 3
+
+
+def halved(number):
+    return number / 2
+
+
+def with_own_globals(number):
+    return number / SHARED[1]
+
+
+def monitored(function):
+    """A tool watches this function, but not its caller."""
+    monitoring, event = sys.monitoring, sys.monitoring.events.PY_RETURN
+    monitoring.use_tool_id(MONITORING_TOOL, "edges")
+    monitoring.register_callback(MONITORING_TOOL, event, lambda *it: lines.append(f"monitored {it[1:]}"))
+    monitoring.set_local_events(MONITORING_TOOL, function.__code__, event)
+    return function
+
+
+def seeded():
+    return random.Random(1)
 
 
 def made(kind):
@@ -222,4 +294,4 @@ def transcript(part):
 
 
 # The texts above use these.
-__all__ = ["Child", "Guarded", "Int", "Noisy", "Plain", "Slotted", "overflow", "transcript"]
+__all__ = ["Child", "Guarded", "Int", "Noisy", "Plain", "Slotted", "collections", "overflow", "transcript"]

@@ -20,19 +20,22 @@ EXPRESSIONS = {
         abs(<int>) ; min(<int>, <int>) ; max([int] + 1, step - 1, -[int]) ; int(<float>) ; len(ints) ; ints[<index>]
         2147483647 ; step ; [int] % 99991 ** 2 ; ([int] % 99991) ** 2 ; (<int> if <bool> else <int>) ; (<int> or <int>)
         owner.first ; pair[0] ; table.get(<index>, <int>) ; LIMIT ; cell ; same(<int>) ; ([int] := <int>)
-        <int> + (<int> < <int>) ; (not <int>) * <int>
+        <int> + (<int> < <int>) ; (not <int>) * <int> ; mixed(<int>, <int>) ; shifted(<int>) ; item(ints, <index>)
+        table[step % 3]
     """,
     "index": "step % 3 ; -1 ; 0 ; <int> % 4 ; step % 7 - 4",
     "float": """
         <float> + <float> ; <float> - <int> ; <int> * <float> ; <float> * <float> ; <float> / <float> ; <int> / <int>
         -<float> ; abs(<float>) ; float(<int>) ; 0.5 ; math.sqrt(<float>) ; math.sin(<float>) ; math.pi ; <float> ** 2
         <float> % 2.5 ; min(<float>, <float>) ; max(-[float], [float] * 2) ; floats[<index>] ; owner.second ; pair[1]
-        (<float> if <bool> else <int>) ; ([float] := <float>) ; same(<float>) ; slotted.second
+        (<float> if <bool> else <int>) ; ([float] := <float>) ; same(<float>) ; slotted.second ; dice.random()
+        norm(<float>, <int>) ; norm(norm([float], 1), <float>) ; second(pair) ; item(floats, <index>)
     """,
     "bool": """
         <int> < <int> ; <int> == <int> ; <float> >= <float> ; <float> != <int> ; 0 <= <int> < <int> ; not <bool>
         step % 3 ; <bool> and <bool> ; <bool> or <bool> ; [int] is [int] ; [float] is not [float] ; <float> ; ints
         [float] in floats ; [int] is ints[0] ; other is None ; <int> is not None ; [float] in [[float]]
+        <index> in table ; <int> not in ints ; is_near(<float>, <float>)
     """,
 }
 STATEMENTS = """
@@ -44,12 +47,20 @@ STATEMENTS = """
     other = Noisy(step) ; other = None ; other = [[float], Noisy(step)] ; other = <bool> ; <float> ; del other
     ints = [[int] + it for it in ints] ; floats = [[float] for [float] in floats] ; see([int], [int], [float], [float])
     look() ; look(); change("[int]", 700) ; frame = sys._getframe() ; YIELD ; other = owner.method(<int>)
+    ints.append(<int>); del ints[0]
 """
 BLOCKS = """
     if <bool>: ; if <bool>: ; for [int] in range(step % 4): ; for [float] in floats:
     for [int], [float] in (pair, pair):
-    for [int], other in enumerate(floats): ; for [int] in counted(2):
+    for [int], other in enumerate(floats): ; for [int] in counted(2): ; for [int], [float] in zip(ints, floats):
+    for other, [int] in table.items():
     while (fuel := fuel - 1) % 4 and fuel > -2000:
+"""
+#: Each program has its own, so that their feedback is that of one caller.
+LEAVES = """
+    def mixed(a, b): c = a * 31 + b; a, b = c >> 3, c % 1009; return a ^ b ; def shifted(a): return a + cell
+    def norm(a, b): return math.sqrt(a * a + b * b) ; def second(it): _, b = it; return b
+    def item(it, at): return it[at] ; def is_near(a, b): return abs(a - b) < LIMIT
 """
 LIMIT = 100_000
 
@@ -116,7 +127,8 @@ def source_of(pick):
         "int_0, int_1, int_2, float_0, float_1, float_2 = 3, 1000, -70000, 0.75, -2.5, 1e10",
         "ints, floats, pair, table, other, fuel = [1, 500, -3, 2], [0.5, 1.5, 9.0], (400, 0.25), {}, None, 0",
         "owner, slotted, cell = Plain(300, 1.5), Slotted(300, 2.5), 900",
-        "lambda: cell",
+        "table[0], table[1], dice = 7, 7000, random.Random(1)",
+        *alternatives(LEAVES),
         f"for step in range({ITERATIONS}):",
         *block(0, False),
         *bounds,

@@ -68,7 +68,7 @@ export function compileEarly({ python, exports }, folder, mode) {
       process.exit(1);
     },
   };
-  compiler.select('# compiler: on');
+  compiler.select('');
   const setPatience = (/** @type {number} */ patience) => exports.compiled_set_thresholds(THRESHOLD, OBSERVATIONS, patience);
   setPatience(OBSERVATIONS);
   return { setPatience, reached: () => [...numbers].filter(([, number]) => reached.has(number)).map(([place]) => place) };

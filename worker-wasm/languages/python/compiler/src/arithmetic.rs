@@ -3,9 +3,9 @@
 
 use crate::assembler::{Idioms, local};
 use crate::cpython::Int;
-use crate::feedback::kind;
+use crate::feedback::kind::{self, INTS, REALS};
 use crate::imports::Import;
-use crate::numbers::{INTS, Operand, Operands, REALS};
+use crate::numbers::{Operand, Operands};
 use crate::opcodes::operator::*;
 use crate::state::{Number, Value};
 use crate::translator::Translator;

@@ -20,12 +20,14 @@ pub(crate) mod local {
     pub(crate) const INDEX: u32 = 6;
     pub(crate) const INT: u32 = 7;
     pub(crate) const FLOAT: u32 = 8;
+    /// The `Gain` since the entry.
+    pub(crate) const GAIN: u32 = 9;
 }
 
 pub(crate) const PARAMETERS: usize = 3;
-const FIXED_LOCALS: [ValType; 6] = {
+const FIXED_LOCALS: [ValType; 7] = {
     use ValType::{F64, I32, I64};
-    [I32, I32, I32, I32, I64, F64]
+    [I32, I32, I32, I32, I64, F64, I32]
 };
 
 /// A block to which code can branch.
@@ -66,6 +68,18 @@ impl Assembler {
 
     pub(crate) fn emit(&mut self) -> InstructionSink<'_> {
         InstructionSink::new(&mut self.bytes)
+    }
+
+    /// Returns the position of the next instruction, for `rewind`.
+    pub(crate) fn mark(&self) -> usize {
+        self.bytes.len()
+    }
+
+    /// Removes the code after `mark`, which must have closed the blocks that it has opened.
+    pub(crate) fn rewind(&mut self, mark: usize) {
+        self.bytes.truncate(mark);
+        self.hints
+            .retain(|it| (it.branch_func_offset as usize) < mark);
     }
 
     /// Returns a local of a *place*, which is an index into the frame's variables and the stack that follows them.

@@ -7,7 +7,7 @@ use std::mem::offset_of;
 
 use crate::assembler::{Idioms, at, local};
 use crate::cpython::{
-    DICT, Dict, DictKeys, Frame, InlineValues, MODULE, Module, Prefix, StrEntry, Type,
+    DICT, Dict, DictKeys, Frame, Function, InlineValues, MODULE, Module, Prefix, StrEntry, Type,
 };
 use crate::opcodes::cache::*;
 use crate::opcodes::*;
@@ -16,7 +16,13 @@ use crate::translator::Translator;
 
 impl Translator<'_> {
     pub(crate) fn load_global(&mut self) -> Option<()> {
-        let dicts = [offset_of!(Frame, globals), offset_of!(Frame, builtins)];
+        let dicts = match self.inlined {
+            Some(_) => [
+                offset_of!(Function, globals),
+                offset_of!(Function, builtins),
+            ],
+            None => [offset_of!(Frame, globals), offset_of!(Frame, builtins)],
+        };
         let searched = match self.it.opcode {
             LOAD_GLOBAL_MODULE => &dicts[..1],
             LOAD_GLOBAL_BUILTIN => &dicts[..],
@@ -24,8 +30,12 @@ impl Translator<'_> {
         };
         self.guarded(|it| {
             for (unit, dict) in (GLOBALS_VERSION..).zip(searched) {
+                match it.inlined {
+                    Some(inlined) => it.emit_object(inlined.function),
+                    None => drop(it.code.emit().local_get(local::FRAME)),
+                }
                 let mut code = it.code.emit();
-                code.local_get(local::FRAME).load(*dict);
+                code.load(*dict);
                 code.local_tee(local::POINTER).load_class();
                 code.word(DICT.addr()).i32_ne();
                 it.fail_if();

@@ -4,8 +4,8 @@ use std::mem::offset_of;
 
 use crate::assembler::{Idioms, local};
 use crate::cpython::{BOOL, FALSE, LIST, NONE, STR, Sized, TRUE, TUPLE};
-use crate::feedback::kind;
-use crate::numbers::{INTS, Operands, REALS};
+use crate::feedback::kind::{self, INTS, REALS};
+use crate::numbers::Operands;
 use crate::stack::uncounted;
 use crate::state::{Number, Value};
 use crate::translator::Translator;

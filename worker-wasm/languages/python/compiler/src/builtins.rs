@@ -5,12 +5,14 @@
 use std::mem::offset_of;
 
 use crate::assembler::{Idioms, local};
-use crate::cpython::definitions::{ABS, COS, EXP, LEN, LOG, MAX, MIN, SIN, SQRT, TANH};
+use crate::cpython::definitions::{
+    ABS, COS, EXP, LEN, LOG, MAX, MIN, RANDOM_FLOAT, SIN, SQRT, TANH,
+};
 use crate::cpython::unexported::ERRNO;
 use crate::cpython::{BUILTIN_FUNCTION, BuiltinFunction, FLOAT, INT, Sized};
-use crate::feedback::kind;
+use crate::feedback::kind::{self, INTS, REALS};
 use crate::imports::Import;
-use crate::numbers::{INTS, Operands, REALS};
+use crate::numbers::Operands;
 use crate::state::{Number, Value};
 use crate::translator::Translator;
 
@@ -36,6 +38,27 @@ impl Translator<'_> {
             (_, 1) if callee == FLOAT.addr() && self.is_of(last, INTS) => self.call_float(last),
             _ => None,
         }
+    }
+
+    /// Calls `random.Random.random`, as a bound function or as a method.
+    pub(crate) fn call_random(&mut self) -> Option<()> {
+        (self.it.site.callee as usize == RANDOM_FLOAT).then_some(())?;
+        let places = self.state.operands::<2>();
+        (!self.has_stored(places[0])).then_some(())?;
+        for place in places {
+            self.ensure_object(place);
+        }
+        self.guarded(|it| {
+            for place in places {
+                it.emit_reference(place);
+            }
+            it.code.emit().call_import(Import::Random);
+            it.check_library_result();
+        });
+        self.case();
+        self.code.emit().local_get(local::FLOAT);
+        self.replace(2, Value::Computed(Number::Float));
+        Some(())
     }
 
     /// Replaces the call with the number that `compute` leaves in `INT` or `FLOAT`. That may have guards.

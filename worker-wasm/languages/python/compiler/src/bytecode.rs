@@ -3,7 +3,7 @@
 use std::mem::offset_of;
 
 use crate::cpython::{Code, CodeUnit, Tuple};
-use crate::feedback::Site;
+use crate::feedback::{Feedback, Site};
 use crate::host;
 use crate::opcodes::*;
 
@@ -32,7 +32,7 @@ impl Instruction {
     }
 
     pub(crate) fn mostly_leaves(&self) -> bool {
-        self.site.leaves > self.site.runs / 2
+        self.site.mostly_leaves()
     }
 
     pub(crate) fn may_speculate(&self) -> bool {
@@ -66,16 +66,17 @@ impl Instruction {
 
 pub(crate) struct Bytecode {
     code: usize,
-    sites: usize,
+    pub(crate) feedback: usize,
     pub(crate) variable_count: usize,
     pub(crate) instructions: Vec<Instruction>,
 }
 
 impl Bytecode {
-    pub(crate) fn read(code: usize, sites: usize) -> Self {
+    pub(crate) fn read(feedback: usize) -> Self {
+        let code = host::word(feedback + offset_of!(Feedback, code));
         let mut bytecode = Self {
             code,
-            sites,
+            feedback,
             variable_count: host::word(code + offset_of!(Code, variable_count)),
             instructions: Vec::new(),
         };
@@ -117,7 +118,16 @@ impl Bytecode {
     }
 
     pub(crate) fn site_address(&self, position: usize) -> usize {
-        self.sites + position * size_of::<Site>()
+        self.feedback + offset_of!(Feedback, sites) + position * size_of::<Site>()
+    }
+
+    pub(crate) fn header(&self) -> Code {
+        // SAFETY: Code lives as long as it has feedback.
+        unsafe { host::read(self.code) }
+    }
+
+    pub(crate) fn required_gain(&self) -> i64 {
+        (host::word(self.feedback + offset_of!(Feedback, required_gain)) as i32).into()
     }
 
     /// Returns the index of the instruction that starts at `position`.

@@ -20,7 +20,8 @@ pub(crate) struct Flow {
 }
 
 impl Flow {
-    pub(crate) fn of(bytecode: &Bytecode) -> Self {
+    /// `stays` is that of `Lessons`.
+    pub(crate) fn of(bytecode: &Bytecode, stays: &BTreeMap<usize, bool>) -> Self {
         let all = &bytecode.instructions;
         let (mut loop_ends, mut is_label) = (vec![None; all.len()], vec![false; all.len()]);
         for (index, it) in all.iter().enumerate().filter(|(_, it)| it.is_observed()) {
@@ -39,7 +40,9 @@ impl Flow {
         }
         let mut entries = Vec::new();
         for (index, it) in all.iter().enumerate() {
-            let is_wanted = it.site.is_arrival || loop_ends[index].is_some();
+            // An entry needs the whole stack in the frame, so there is none after an exit that compiled code avoids.
+            let is_arrival = it.site.is_arrival && stays.get(&it.start) != Some(&true);
+            let is_wanted = is_arrival || loop_ends[index].is_some();
             if is_wanted && it.is_observed() && !it.mostly_leaves() {
                 entries.push(index);
                 is_label[index] = true;

@@ -18,6 +18,12 @@ pub(crate) enum Import {
     StoreFloat,
     RealOperator,
     RealFunction,
+    Random,
+    Append,
+    FindValue,
+    Contains,
+    EqualStrings,
+    NextItem,
     /// A test's function, which is told a line's number from `host::identify`, and returns whether a guard must fail.
     Probe,
 }
@@ -34,4 +40,10 @@ pub(crate) const IMPORTS: [(&str, &[ValType], ValType); Import::Probe as usize] 
     ("compiled_store_float", &[I32, F64], I32),
     ("compiled_real_operator", &[F64, F64, I32], F64),
     ("compiled_real_function", &[F64, I32], F64),
+    ("compiled_random", &[I32, I32], F64),
+    ("compiled_append", &[I32; 3], I32),
+    ("compiled_find_value", &[I32, I32], I32),
+    ("compiled_contains", &[I32, I32], I32),
+    ("compiled_equal_strings", &[I32, I32], I32),
+    ("compiled_next_item", &[I32], I32),
 ];

@@ -10,10 +10,12 @@ mod attributes;
 mod branches;
 mod builtins;
 mod bytecode;
+mod containers;
 mod control;
 mod flow;
 mod host;
 mod imports;
+mod inlining;
 mod module;
 mod numbers;
 mod sequences;
@@ -36,17 +38,16 @@ mod opcodes;
 use bytecode::Bytecode;
 use translator::Translator;
 
-/// Translates the code object at the address `code`, and hands the module to the host, unless it would gain too little.
-/// Tests set `is_probed`, which compiles any code and adds the calls that `host.rs` describes.
+/// Translates the code object whose `Feedback` is at this address, and hands the module to the host, unless it would
+/// gain too little. Tests set `is_probed`, which adds the calls that `host.rs` describes.
 #[unsafe(no_mangle)]
-extern "C" fn translate(code: usize, sites: usize, is_recompiled: bool, is_probed: bool) {
-    let bytecode = Bytecode::read(code, sites);
+extern "C" fn translate(feedback: usize, is_probed: bool) {
+    let bytecode = Bytecode::read(feedback);
     let mut translator = Translator::run(&bytecode, Default::default(), is_probed);
-    // The first pass has assumed that no variable is unboxed at the start of a loop.
-    while translator.has_unboxed_more {
-        translator = Translator::run(&bytecode, translator.unboxed, is_probed);
+    while translator.has_learnt {
+        translator = Translator::run(&bytecode, translator.lessons, is_probed);
     }
-    if is_probed || translator.estimate.is_worthwhile(is_recompiled) {
+    if translator.estimate >= bytecode.required_gain() {
         for (site, entry) in translator.flow.entries(&bytecode) {
             host::set_entry(site, entry.into());
         }

@@ -6,14 +6,12 @@ use wasm_encoder::{InstructionSink, ValType};
 
 use crate::assembler::{Idioms, Label, at, local};
 use crate::cpython::{FLOAT, Float, INT, Int, Object};
-use crate::feedback::kind;
+use crate::feedback::kind::{self, INTS};
 use crate::host;
 use crate::imports::Import;
 use crate::state::{Number, Value};
 use crate::translator::Translator;
 
-pub(crate) const INTS: u16 = kind::COMPACT_INT | kind::WIDE_INT;
-pub(crate) const REALS: u16 = INTS | kind::FLOAT;
 /// A float can hold each integer up to this magnitude.
 const EXACT_LIMIT: i64 = 1 << f64::MANTISSA_DIGITS;
 

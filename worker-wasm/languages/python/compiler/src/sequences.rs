@@ -1,4 +1,4 @@
-//! Items of lists and tuples, and the steps of loops over those and over ranges.
+//! Items of lists and tuples, and the steps of loops.
 
 use std::mem::offset_of;
 
@@ -7,9 +7,10 @@ use crate::cpython::{
     LIST, LIST_ITERATOR, List, RANGE_ITERATOR, RangeIterator, SequenceIterator, Sized, TUPLE,
     TUPLE_ITERATOR, Tuple,
 };
-use crate::feedback::kind;
+use crate::feedback::kind::{self, INTS, REALS};
+use crate::feedback::{Gain, exit};
 use crate::imports::Import;
-use crate::numbers::{INTS, Operands, REALS};
+use crate::numbers::Operands;
 use crate::state::{Number, Value};
 use crate::translator::Translator;
 
@@ -148,6 +149,9 @@ impl Translator<'_> {
     pub(crate) fn next_item(&mut self) -> Option<()> {
         let [top] = self.state.operands();
         let (iterator, sequence) = match self.kinds_at(top) {
+            kinds if kinds & !kind::TEMPORARY == kind::KEEPING_ITERATOR => {
+                return self.next_kept_item();
+            }
             kind::RANGE_ITERATOR => (RANGE_ITERATOR, None),
             kind::LIST_ITERATOR => (LIST_ITERATOR, Some(LIST)),
             kind::TUPLE_ITERATOR => (TUPLE_ITERATOR, Some(TUPLE)),
@@ -161,6 +165,25 @@ impl Translator<'_> {
             Some(class) => self.next_of_sequence(class.addr()),
             None => self.next_of_range(),
         }
+        Some(())
+    }
+
+    /// The item is mostly a tuple that is unpacked at once, and so never needs a reference of its own.
+    fn next_kept_item(&mut self) -> Option<()> {
+        (!self.it.mostly_leaves()).then_some(())?;
+        let [top] = self.state.operands();
+        self.store_stack();
+        self.emit_object(top);
+        let mut code = self.code.emit();
+        code.call_import(Import::NextItem)
+            .local_tee(local::POINTER)
+            .i32_eqz();
+        // Each loop ends in this way, so it is no failure.
+        self.divert_if(|it| it.exit(exit::TO_STEP));
+        self.count(Gain::Call);
+        self.case();
+        self.code.emit().local_get(local::POINTER);
+        self.push_local(Value::Peeked);
         Some(())
     }
 

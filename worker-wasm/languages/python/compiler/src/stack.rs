@@ -42,6 +42,11 @@ impl Translator<'_> {
         Some(self.code.local_of(place, kind))
     }
 
+    /// Returns whether any value from the place `first` on is in the frame.
+    pub(crate) fn has_stored(&self, first: usize) -> bool {
+        (first..self.state.end()).any(|it| self.state.value(it) == Value::Stored)
+    }
+
     pub(crate) fn store_stack(&mut self) {
         self.store_where(|_| true);
     }
@@ -56,6 +61,9 @@ impl Translator<'_> {
 
     /// Puts a value into the frame, as CPython would have.
     pub(crate) fn store(&mut self, place: usize) {
+        if let Some(inlined) = &mut self.inlined {
+            inlined.has_stored |= place >= inlined.variables;
+        }
         if self.state.value(place) != Value::Stored {
             self.move_into(place, place);
             self.state.set(place, Value::Stored);

@@ -44,7 +44,7 @@ pub(crate) enum Value {
     /// An object in the place's `i32` local, whose new reference is not counted yet. Its container keeps it alive, so
     /// it must be stored before any container changes or is freed.
     Peeked,
-    /// A new number in the place's local. It has no object and so no identity yet, which is why it is never copied.
+    /// A new number in the place's local. It has no object and so no identity yet, which is why only an inlined call copies it.
     Computed(Number),
     /// 0 or 1 in the place's `i32` local.
     Bool,
@@ -87,6 +87,8 @@ pub(crate) struct State {
     pub(crate) is_reachable: bool,
     pub(crate) variables: Vec<Facts>,
     pub(crate) stack: Vec<Value>,
+    /// The `Gain` of the forms since the last label.
+    pub(crate) unbooked_gain: i32,
 }
 
 impl State {
@@ -96,6 +98,7 @@ impl State {
             is_reachable: true,
             variables,
             stack: vec![Value::Stored; depth],
+            unbooked_gain: 0,
         }
     }
 
@@ -114,6 +117,11 @@ impl State {
     /// Returns the place after the top of the stack.
     pub(crate) fn end(&self) -> usize {
         self.variables.len() + self.stack.len()
+    }
+
+    /// Removes the values from the place `end` on, none of which may hold a reference.
+    pub(crate) fn truncate(&mut self, end: usize) {
+        self.stack.truncate(end - self.variables.len());
     }
 
     /// Returns the places of the stack's last `N` values, the topmost last.

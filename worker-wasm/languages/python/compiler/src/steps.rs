@@ -4,11 +4,11 @@ use std::mem::offset_of;
 
 use crate::assembler::{Idioms, Label, local};
 use crate::cpython::Frame;
-use crate::feedback::exit;
+use crate::feedback::{Gain, exit};
 use crate::imports::Import;
 use crate::opcodes::{FOR_ITER, JUMP_BACKWARD_NO_INTERRUPT, RETURN_VALUE};
 use crate::state::{State, Value};
-use crate::translator::{Gain, Translator};
+use crate::translator::Translator;
 
 impl Translator<'_> {
     pub(crate) fn translate_generally(&mut self) -> Gain {
@@ -95,6 +95,7 @@ impl Translator<'_> {
             .load(offset_of!(Frame, frame_object));
         self.code.branch_rarely_if(Label::Exit);
         self.case();
+        self.report_gain();
         self.code.emit().local_get(local::EXIT).return_();
         self.state = State::default();
     }

@@ -1,40 +1,39 @@
 //! One pass over the bytecode: the choice of each instruction's form, guards, exits, and the estimate of the gain.
 
-use std::collections::BTreeSet;
-use std::mem::{offset_of, replace};
+use std::collections::{BTreeMap, BTreeSet};
+use std::mem::{offset_of, replace, take};
 use std::panic::Location;
 
 use crate::assembler::{Assembler, Idioms, Label, local};
 use crate::bytecode::{Bytecode, Instruction};
 use crate::cpython::Frame;
-use crate::feedback::exit;
+use crate::feedback::{Feedback, Gain, exit};
 use crate::flow::Flow;
 use crate::host;
 use crate::imports::Import;
 use crate::opcodes::*;
 use crate::state::{Number, State, Value};
 
-/// What each form saves compared with the fast loop, in thirds of the time of that loop's average instruction.
-#[derive(Clone, Copy)]
-pub(crate) enum Gain {
-    Move = 2,
-    Operation = 5,
-    Step = -5,
-    Exit = -16,
-}
-
-/// The sums over all observed runs.
+/// The facts that a pass needs from its start, but that only a pass can find.
 #[derive(Default)]
-pub(crate) struct Estimate {
-    runs: i64,
-    gain: i64,
+pub(crate) struct Lessons {
+    /// Each variable that can be unboxed, with the marker that it then has.
+    pub(crate) unboxed: BTreeSet<(usize, usize)>,
+    /// For the end of an instruction that has mostly left the fast loop, whether its form stays in compiled code. It is
+    /// absent until a pass has found such a form, and false for good once a later one has not.
+    stays: BTreeMap<usize, bool>,
 }
 
-impl Estimate {
-    /// Feedback after the first compilation is only of the paths that were missing, and so needs no margin.
-    pub(crate) fn is_worthwhile(&self, is_recompiled: bool) -> bool {
-        self.gain > if is_recompiled { 0 } else { self.runs / 2 }
-    }
+/// The call whose body is being translated.
+#[derive(Clone, Copy)]
+pub(crate) struct Inlined {
+    pub(crate) call: Instruction,
+    /// The place of the callable.
+    pub(crate) function: usize,
+    /// The place of the callee's first variable, which follows the call's operands.
+    pub(crate) variables: usize,
+    /// Whether a form has stored one of the callee's values. The frame has no room for that, so the code is useless.
+    pub(crate) has_stored: bool,
 }
 
 pub(crate) struct Translator<'a> {
@@ -44,30 +43,28 @@ pub(crate) struct Translator<'a> {
     pub(crate) code: Assembler,
     pub(crate) state: State,
     pub(crate) flow: Flow,
-    /// Each variable that can be unboxed, with the marker that it then has.
-    pub(crate) unboxed: BTreeSet<(usize, usize)>,
-    /// Whether this pass has added to `unboxed`, so that its code is incomplete.
-    pub(crate) has_unboxed_more: bool,
-    pub(crate) estimate: Estimate,
+    pub(crate) inlined: Option<Inlined>,
+    pub(crate) lessons: Lessons,
+    /// Whether this pass has changed `lessons`, so that its code is incomplete.
+    pub(crate) has_learnt: bool,
+    /// The `Gain` that the observed runs would have had.
+    pub(crate) estimate: i64,
     is_probed: bool,
     has_guards: bool,
 }
 
 impl<'a> Translator<'a> {
-    pub(crate) fn run(
-        bytecode: &'a Bytecode,
-        unboxed: BTreeSet<(usize, usize)>,
-        is_probed: bool,
-    ) -> Self {
+    pub(crate) fn run(bytecode: &'a Bytecode, lessons: Lessons, is_probed: bool) -> Self {
         let mut translator = Self {
             bytecode,
             it: bytecode.instructions[0],
             code: Assembler::new(),
             state: State::default(),
-            flow: Flow::of(bytecode),
-            unboxed,
-            has_unboxed_more: false,
-            estimate: Estimate::default(),
+            flow: Flow::of(bytecode, &lessons.stays),
+            inlined: None,
+            lessons,
+            has_learnt: false,
+            estimate: 0,
             is_probed,
             has_guards: false,
         };
@@ -76,6 +73,7 @@ impl<'a> Translator<'a> {
         assert!(!translator.state.is_reachable);
         translator.code.close(Label::Exit);
         translator.complete_variables();
+        translator.report_gain();
         translator.code.emit().local_get(local::EXIT).end();
         translator
     }
@@ -94,9 +92,46 @@ impl<'a> Translator<'a> {
             None if self.it.may_speculate() && self.speculate().is_some() => Gain::Operation,
             None => self.translate_generally(),
         };
-        let runs = i64::from(self.it.site.runs);
-        self.estimate.runs += runs;
-        self.estimate.gain += runs * gain as i64;
+        self.count(gain);
+        if self.it.mostly_leaves() {
+            let stays = !matches!(gain, Gain::Exit);
+            if let (None, true) | (Some(true), false) =
+                (self.lessons.stays.get(&self.it.end), stays)
+            {
+                self.lessons.stays.insert(self.it.end, stays);
+                self.has_learnt = true;
+            }
+        }
+    }
+
+    /// Returns the current instruction, or the call that has it inlined.
+    fn outer_instruction(&self) -> Instruction {
+        self.inlined.map_or(self.it, |it| it.call)
+    }
+
+    /// Adds a form to the estimate, and to the gain of the path that continues after it.
+    pub(crate) fn count(&mut self, gain: Gain) {
+        let runs = self.outer_instruction().site.runs;
+        self.estimate += i64::from(runs) * gain as i64;
+        self.state.unbooked_gain += gain as i32 * i32::from(self.state.is_reachable);
+    }
+
+    /// Adds the gain of the current path to the function's local, before that path joins another.
+    pub(crate) fn book_gain(&mut self) {
+        let gain = take(&mut self.state.unbooked_gain);
+        if gain != 0 {
+            let mut code = self.code.emit();
+            code.local_get(local::GAIN).i32_const(gain).i32_add();
+            code.local_set(local::GAIN);
+        }
+    }
+
+    /// Adds the function's local to its balance, before it returns.
+    pub(crate) fn report_gain(&mut self) {
+        const BALANCE: usize = offset_of!(Feedback, balance);
+        let (feedback, mut code) = (self.bytecode.feedback, self.code.emit());
+        code.word(feedback).word(feedback).load(BALANCE);
+        code.local_get(local::GAIN).i32_add().store(BALANCE);
     }
 
     /// The instructions that have one form. They include all that use variables, which a step could find unboxed.
@@ -138,19 +173,33 @@ impl<'a> Translator<'a> {
     /// The forms that depend on feedback. Each returns `None` before it has emitted anything.
     fn speculate(&mut self) -> Option<()> {
         match self.it.family {
+            STORE_SUBSCR => self.store_item(),
+            STORE_ATTR => self.store_attribute(),
+            FOR_ITER => self.next_item(),
+            LIST_APPEND => self.append_to_comprehension(),
+            CALL if self.it.opcode == CALL_LIST_APPEND => self.call_append(),
+            CALL if self.it.site.switches_frames => self.inline_call(),
+            CALL if self.it.argument == 0 => self.call_random(),
+            _ => self.speculate_purely(),
+        }
+    }
+
+    /// The forms that neither jump nor change anything, so that an inlined call can start again after them.
+    pub(crate) fn speculate_purely(&mut self) -> Option<()> {
+        match self.it.family {
+            BINARY_OP if self.it.opcode == BINARY_OP_SUBSCR_DICT => self.load_from_dict(),
             BINARY_OP if self.it.argument == operator::SUBSCRIPT => self.load_item(),
             BINARY_OP => self.apply_operator(),
             UNARY_NEGATIVE => self.negate(),
             UNARY_INVERT => self.invert_bits(),
+            COMPARE_OP if self.it.opcode == COMPARE_OP_STR => self.compare_strings(),
             COMPARE_OP => self.compare_numbers(),
+            CONTAINS_OP => self.test_membership(),
             IS_OP => self.compare_identities(),
             TO_BOOL => self.test_truth(),
-            STORE_SUBSCR => self.store_item(),
             UNPACK_SEQUENCE => self.unpack(),
-            FOR_ITER => self.next_item(),
             LOAD_GLOBAL => self.load_global(),
             LOAD_ATTR => self.load_attribute(),
-            STORE_ATTR => self.store_attribute(),
             CALL => self.call_builtin(),
             _ => None,
         }
@@ -202,9 +251,12 @@ impl<'a> Translator<'a> {
         }
     }
 
-    /// Returns to the driver before the current instruction.
+    /// Returns to the driver before the `outer_instruction`.
     pub(crate) fn exit(&mut self, reason: usize) {
-        self.exit_to(self.it.start, reason);
+        if let Some(inlined) = self.inlined {
+            self.state.truncate(inlined.variables);
+        }
+        self.exit_to(self.outer_instruction().start, reason);
     }
 
     pub(crate) fn exit_to(&mut self, position: usize, reason: usize) {
@@ -216,6 +268,9 @@ impl<'a> Translator<'a> {
     /// Completes the frame's stack, and sets the function's result.
     pub(crate) fn prepare_exit(&mut self, position: usize, reason: usize) {
         self.store_stack();
+        if reason != exit::FAILED_GUARD {
+            self.book_gain();
+        }
         let mut code = self.code.emit();
         code.local_get(local::FRAME)
             .address_of_place(self.state.end());

@@ -51,9 +51,16 @@ impl Translator<'_> {
 
     pub(crate) fn load_from_cell(&mut self) {
         let index = self.it.argument;
+        self.load_content(|it| {
+            it.code.emit().load_place(index).untag();
+        });
+    }
+
+    /// Pushes the content of the cell that `emit_cell` puts on WebAssembly's stack.
+    pub(crate) fn load_content(&mut self, emit_cell: impl FnOnce(&mut Self)) {
         self.guarded(|it| {
+            emit_cell(it);
             let mut code = it.code.emit();
-            code.load_place(index).untag();
             code.load(offset_of!(Cell, content));
             code.local_tee(local::POINTER).i32_eqz();
             it.fail_if();
@@ -111,7 +118,7 @@ impl Translator<'_> {
             let [from, to] = [top, index].map(|it| self.code.local_of(it, number.value_type()));
             self.code.emit().local_get(from).local_set(to);
             self.set_in_frame(index, number.marker());
-            self.has_unboxed_more |= self.unboxed.insert((index, number.marker()));
+            self.has_learnt |= self.lessons.unboxed.insert((index, number.marker()));
             (facts.number, facts.is_unboxed) = (Some(number), Some(true));
         } else {
             self.case();
@@ -124,7 +131,7 @@ impl Translator<'_> {
     /// Returns whether the frame may have the marker of this kind of number in a variable.
     pub(crate) fn may_be_unboxed(&self, index: usize, number: Number) -> bool {
         let facts = self.state.variables[index];
-        self.unboxed.contains(&(index, number.marker()))
+        self.lessons.unboxed.contains(&(index, number.marker()))
             && facts.is_unboxed != Some(false)
             && facts.number.is_none_or(|it| it == number)
     }
@@ -144,7 +151,7 @@ impl Translator<'_> {
     }
 
     pub(crate) fn box_if_marked(&mut self, index: usize, number: Number) {
-        if self.unboxed.contains(&(index, number.marker())) {
+        if self.lessons.unboxed.contains(&(index, number.marker())) {
             let mut code = self.code.emit();
             code.load_place(index).word(number.marker()).i32_eq();
             self.code.open_if();

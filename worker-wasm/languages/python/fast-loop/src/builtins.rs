@@ -16,7 +16,7 @@ use crate::numbers::{
 use crate::opcodes::units;
 use crate::powers::f64_sqrt;
 use crate::references::{exactly, require};
-use crate::sequences::length;
+use crate::sequences::{append, length};
 use crate::strings::ascii;
 
 #[inline(always)]
@@ -152,7 +152,7 @@ impl Machine {
         let [callable, list, item] = self.operands();
         require(callable.object() == (*interpreter()).list_append && list != StackRef::NULL)?;
         list.check_shared()?;
-        self.append(exactly(list.object(), LIST)?, item)?;
+        append(exactly(list.object(), LIST)?, item, self.may_call)?;
         list.release_shared();
         callable.release_shared();
         self.discard(3);

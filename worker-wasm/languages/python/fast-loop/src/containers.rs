@@ -53,7 +53,7 @@ unsafe fn is_in_sequence(kind: Sequence, sequence: *mut Object, wanted: StackRef
 }
 
 #[inline(always)]
-unsafe fn contains(container: *mut Object, key: StackRef) -> Option<bool> {
+pub(crate) unsafe fn contains(container: *mut Object, key: StackRef) -> Option<bool> {
     let inherits = |it: *const Type| (*(*it).sequence).contains == (*(*DICT).sequence).contains;
     let class = (*container).class;
     if class == SET || class == FROZEN_SET {
@@ -78,15 +78,22 @@ unsafe fn contains(container: *mut Object, key: StackRef) -> Option<bool> {
     }
 }
 
+/// Leaves if the key is missing.
+#[inline(always)]
+pub(crate) unsafe fn value_in_dict(dict: *mut Object, key: StackRef) -> Option<*mut Object> {
+    let inherits = |it: *const Type| (*(*it).mapping).load == (*(*DICT).mapping).load;
+    let entry = find_in_dict(as_dict(dict, inherits)?, key)?;
+    require(!entry.is_null())?;
+    Some((*entry).value)
+}
+
 impl Machine {
     #[inline(always)]
     pub(crate) unsafe fn load_from_dict(&mut self) -> Option<()> {
         let [dict, key] = self.operands();
-        let inherits = |it: *const Type| (*(*it).mapping).load == (*(*DICT).mapping).load;
-        let entry = find_in_dict(as_dict(dict.object(), inherits)?, key)?;
-        require(!entry.is_null())?;
+        let value = value_in_dict(dict.object(), key)?;
         dict.check_release([key])?;
-        self.replace::<2>(StackRef::new((*entry).value));
+        self.replace::<2>(StackRef::new(value));
         dict.release_shared();
         self.release_last(key);
         self.advance(units::BINARY_OP)

@@ -538,7 +538,10 @@ pub(crate) struct Code {
     /// The local variables, including cells and free variables.
     pub(crate) variable_count: usize,
     pub(crate) frame_words: usize,
-    _tables: Skipped<44>,
+    _variable_counts: Skipped<12>,
+    /// No other code ever has the same, unless it is zero. A function has that of its code until it is modified.
+    pub(crate) version: u32,
+    _tables: Skipped<28>,
     /// `co_executors`, which CPython sets to zero and uses only with its own compiler. `records.rs` gives it a meaning.
     pub(crate) heat: i32,
     _cached: Skipped<4>,
@@ -549,9 +552,15 @@ pub(crate) struct Code {
 }
 
 impl Code {
-    pub(crate) const HAS_FAST_VARIABLES: u32 = 0b0001;
+    const HAS_FAST_VARIABLES: u32 = 0b0001;
     /// The bits for `*args` and `**kwargs`.
-    pub(crate) const HAS_STARRED_PARAMETERS: u32 = 0b1100;
+    const HAS_STARRED_PARAMETERS: u32 = 0b1100;
+
+    #[inline(always)]
+    pub(crate) fn has_only_positional_parameters(&self) -> bool {
+        let kind = self.flags & (Self::HAS_FAST_VARIABLES | Self::HAS_STARRED_PARAMETERS);
+        kind == Self::HAS_FAST_VARIABLES && self.keyword_only_count == 0
+    }
 
     #[inline(always)]
     pub(crate) unsafe fn start(code: *mut Self) -> *mut CodeUnit {
@@ -564,7 +573,7 @@ impl Code {
 pub(crate) struct Monitoring {
     _local_tools: Skipped<11>,
     /// For each event that needs instrumented instructions, the tools that watch it in this code.
-    active_tools: [u8; 11],
+    pub(crate) active_tools: [u8; 11],
 }
 
 impl Monitoring {

@@ -28,9 +28,42 @@ pub(crate) mod kind {
     pub(crate) const RANGE_ITERATOR: u16 = 1 << 7;
     pub(crate) const LIST_ITERATOR: u16 = 1 << 8;
     pub(crate) const TUPLE_ITERATOR: u16 = 1 << 9;
-    pub(crate) const OTHER: u16 = 1 << 10;
-    /// An addition to `LIST`, `TUPLE`, `STR` or `OTHER` for an object that only the stack refers to.
-    pub(crate) const TEMPORARY: u16 = 1 << 11;
+    /// `enumerate`, `zip`, or an iterator of a dictionary.
+    pub(crate) const KEEPING_ITERATOR: u16 = 1 << 10;
+    pub(crate) const OTHER: u16 = 1 << 11;
+    /// An addition to `LIST`, `TUPLE`, `STR` or the last two, for an object that only the stack refers to.
+    pub(crate) const TEMPORARY: u16 = 1 << 12;
+
+    pub(crate) const INTS: u16 = COMPACT_INT | WIDE_INT;
+    pub(crate) const REALS: u16 = INTS | FLOAT;
+}
+
+/// The time that each form saves compared with the fast loop. The unit is a third of that loop's average instruction.
+#[derive(Clone, Copy)]
+pub(crate) enum Gain {
+    Move = 2,
+    Operation = 4,
+    /// An addition to an operation that calls the runtime for most of its work.
+    Call = -3,
+    /// A call of a Python function has been inlined. The forms of its body count too.
+    Inlining = 24,
+    Step = -9,
+    /// It includes the next entry.
+    Exit = -24,
+    /// The driver has run and observed an instruction that has no code.
+    Observation = -30,
+}
+
+/// The part of a code object's record that the translator and compiled code know.
+#[repr(C)]
+pub(crate) struct Feedback {
+    /// The address of the code object, which frees its record when it dies.
+    pub(crate) code: usize,
+    /// The translator makes a module only if the observed runs would have had this `Gain` in all.
+    pub(crate) required_gain: i32,
+    /// The `Gain` of the compiled function so far. It adds that of its forms, and the driver that of its exits.
+    pub(crate) balance: i32,
+    pub(crate) sites: [Site; 0],
 }
 
 /// The feedback of an instruction. A code object has one for each code unit, and `EXTENDED_ARG` has that of the
@@ -46,7 +79,8 @@ pub(crate) struct Site {
     pub(crate) runs: u16,
     /// How many of those runs needed CPython or another frame.
     pub(crate) leaves: u16,
-    /// The last callee: the definition of a built-in function, or else its address. It is only ever compared.
+    /// The last callee: the definition of a built-in function, the version of a short Python function's code, or else
+    /// an address. It is only ever compared.
     pub(crate) callee: u32,
     /// The number of references on the stack before the instruction.
     pub(crate) depth: u8,
@@ -73,6 +107,10 @@ impl Site {
     pub(crate) const STEP: u16 = u16::MAX - 1;
     /// Compiled code would exit at once, with `exit::TO_CPYTHON`.
     pub(crate) const LEAVE: u16 = u16::MAX;
+
+    pub(crate) fn mostly_leaves(&self) -> bool {
+        self.leaves > self.runs / 2
+    }
 }
 
 /// Compiled code returns the position of the next instruction, shifted by `BITS`, plus one of these reasons.

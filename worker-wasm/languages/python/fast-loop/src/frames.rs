@@ -200,7 +200,7 @@ impl Machine {
         self.known_owner()?;
         let getter = self.cached::<*mut Function>(DESCRIPTOR);
         let code = (*getter).code;
-        require(has_only_positional_parameters(code) && (*code).argument_count == 1)?;
+        require((*code).has_only_positional_parameters() && (*code).argument_count == 1)?;
         self.check_room_for([code])?;
         let frame = self.push_frame(StackRef::new(getter.cast()), self.slot(1), 1);
         self.discard(1);
@@ -289,7 +289,7 @@ impl Machine {
 #[inline(always)]
 unsafe fn check_positional(function: *mut Function, count: usize) -> Option<()> {
     let (code, defaults) = ((*function).code, (*function).defaults);
-    require(has_only_positional_parameters(code))?;
+    require((*code).has_only_positional_parameters())?;
     let missing = (*code).argument_count.checked_sub(count)?;
     require(missing == 0 || !defaults.is_null() && missing <= (*defaults).length)
 }
@@ -302,10 +302,4 @@ unsafe fn add_defaults(frame: *mut Frame, function: *mut Function, count: usize)
         let default = *items_of(defaults).add((*defaults).length - (parameters - index));
         *variables_of(frame).add(index) = case(StackRef::new(default));
     }
-}
-
-#[inline(always)]
-unsafe fn has_only_positional_parameters(code: *mut Code) -> bool {
-    let kind = (*code).flags & (Code::HAS_FAST_VARIABLES | Code::HAS_STARRED_PARAMETERS);
-    kind == Code::HAS_FAST_VARIABLES && (*code).keyword_only_count == 0
 }

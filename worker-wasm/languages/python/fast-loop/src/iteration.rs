@@ -8,7 +8,7 @@ use crate::cpython::unexported::ASCII_ITERATOR;
 use crate::cpython::{
     DICT_ITEM_ITERATOR, DICT_KEY_ITERATOR, DICT_VALUE_ITERATOR, DictIterator, ENUMERATE, GENERATOR,
     LIST, LIST_ITERATOR, Links, Object, RANGE, RANGE_ITERATOR, RangeIterator, SequenceIterator,
-    StackRef, TUPLE, TUPLE_ITERATOR, Tuple, TupleMaker, ZIP, interpreter,
+    StackRef, TUPLE, TUPLE_ITERATOR, Tuple, TupleMaker, Type, ZIP, interpreter,
 };
 use crate::creation::reuse;
 use crate::free_lists::free_ints;
@@ -130,21 +130,31 @@ impl Machine {
     /// Runs a step of an iterator that has no instruction of its own. Leaves at its end.
     #[inline(always)]
     pub(crate) unsafe fn next_of_any(&mut self) -> Option<()> {
-        let iterator = self.top().object();
-        let class = (*iterator).class;
-        let item = if class == ENUMERATE {
-            case(next_numbered(iterator.cast())?)
-        } else if class == ZIP {
-            case(next_zipped(iterator.cast())?)
-        } else if [DICT_ITEM_ITERATOR, DICT_KEY_ITERATOR, DICT_VALUE_ITERATOR].contains(&class) {
-            next_of_dict(iterator.cast())?
-        } else {
-            check_not_ended(iterator, 1)?;
-            case(take(iterator))
-        };
-        self.push(item);
+        self.push(next_item(self.top().object())?);
         self.advance(units::FOR_ITER)
     }
+}
+
+#[inline(always)]
+pub(crate) unsafe fn next_item(iterator: *mut Object) -> Option<StackRef> {
+    let class = (*iterator).class;
+    Some(if class == ENUMERATE {
+        case(next_numbered(iterator.cast())?)
+    } else if class == ZIP {
+        case(next_zipped(iterator.cast())?)
+    } else if [DICT_ITEM_ITERATOR, DICT_KEY_ITERATOR, DICT_VALUE_ITERATOR].contains(&class) {
+        next_of_dict(iterator.cast())?
+    } else {
+        check_not_ended(iterator, 1)?;
+        case(take(iterator))
+    })
+}
+
+/// Returns whether an iterator keeps a reference to each item that `next_item` returns, until its next step.
+#[inline(always)]
+pub(crate) fn keeps_items(class: *const Type) -> bool {
+    let of_dicts = [DICT_ITEM_ITERATOR, DICT_KEY_ITERATOR, DICT_VALUE_ITERATOR];
+    [ENUMERATE, ZIP].contains(&class) || of_dicts.contains(&class)
 }
 
 #[inline(always)]

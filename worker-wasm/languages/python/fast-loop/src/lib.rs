@@ -29,6 +29,7 @@ mod apart;
 mod arithmetic;
 mod attributes;
 mod branches;
+mod budget;
 mod builtins;
 mod c_strings;
 mod collector;

@@ -19,7 +19,7 @@ use crate::strings::character;
 
 /// Returns the definition of a built-in function or method, and its `self`.
 #[inline(always)]
-unsafe fn resolve(callable: StackRef, owner: StackRef) -> Option<(usize, *mut Object)> {
+pub(crate) unsafe fn resolve(callable: StackRef, owner: StackRef) -> Option<(usize, *mut Object)> {
     if owner == StackRef::NULL {
         let function = exactly::<BuiltinFunction>(callable.object(), BUILTIN_FUNCTION)?;
         return case(Some(((*function).definition, (*function).receiver)));
@@ -101,13 +101,18 @@ unsafe fn pop(list: *mut Object) -> Option<StackRef> {
     Some(StackRef::taken(*(*list).items.add(remaining)))
 }
 
-/// Returns 53 random bits as a fraction.
 #[inline(always)]
 unsafe fn random_float(generator: *mut Object) -> Option<StackRef> {
     require((*free_floats()).length > 0)?;
+    new_float(random_fraction(generator))
+}
+
+/// Returns 53 random bits as a fraction.
+#[inline(always)]
+pub(crate) unsafe fn random_fraction(generator: *mut Object) -> f64 {
     let high = u64::from(genrand_uint32(generator) >> 5);
     let low = u64::from(genrand_uint32(generator) >> 6);
-    new_float((high << 26 | low).cast_signed() as f64 / (1_u64 << 53) as f64)
+    (high << 26 | low).cast_signed() as f64 / (1_u64 << 53) as f64
 }
 
 #[inline(always)]

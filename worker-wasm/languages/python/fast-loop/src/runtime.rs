@@ -7,21 +7,25 @@ use core::ptr::null_mut;
 
 use crate::arithmetic::of_reals_with_library;
 use crate::branches::set_pause_countdown;
+use crate::comparisons::equal_strings;
+use crate::containers::{self, value_in_dict};
 use crate::coverage::case;
 use crate::cpython::{
-    CodeUnit, FLOAT, Float, Frame, FreeList, INT, Int, Object, PyObject_Malloc, StackRef, Thread,
-    Type,
+    CodeUnit, FLOAT, Float, Frame, FreeList, INT, Int, LIST, Object, PyObject_Malloc, STR,
+    StackRef, Thread, Type, definitions, interpreter,
 };
 use crate::deallocation::{free_directly, free_leaf};
 use crate::dispatch;
 use crate::feedback::Site;
 use crate::free_lists::free_floats;
-use crate::library::of_real;
+use crate::iteration::{self, keeps_items};
+use crate::library::{of_real, random_fraction, resolve};
 use crate::machine::Machine;
 use crate::numbers::{self, write_int};
 use crate::records::switch;
-use crate::references::require;
+use crate::references::{exactly, require};
 use crate::reserve::take_reserved_number;
+use crate::sequences;
 
 pub(crate) struct Step {
     pub(crate) is_done: bool,
@@ -163,6 +167,57 @@ unsafe extern "C" fn real_operator(left: f64, right: f64, operator: usize) -> f6
 #[unsafe(export_name = "compiled_real_function")]
 unsafe extern "C" fn real_function(argument: f64, definition: usize) -> f64 {
     case(of_real(definition, argument)).unwrap_or(f64::NAN)
+}
+
+/// Calls `random.Random.random`. Returns NaN for any other callable.
+#[unsafe(export_name = "compiled_random")]
+unsafe extern "C" fn random(callable: StackRef, owner: StackRef) -> f64 {
+    match resolve(callable, owner) {
+        Some((definitions::RANDOM_FLOAT, generator)) => case(random_fraction(generator)),
+        _ => case(f64::NAN),
+    }
+}
+
+/// Moves `item` to the end of `list` if `method` is null or `list.append`. Returns false where the loop would leave.
+#[unsafe(export_name = "compiled_append")]
+unsafe extern "C" fn append(method: *mut Object, list: *mut Object, item: StackRef) -> bool {
+    let is_known = method.is_null() || method == (*interpreter()).list_append;
+    let list = exactly(list, LIST).filter(|_| is_known);
+    case(list.and_then(|it| sequences::append(it, item, true))).is_some()
+}
+
+// Each of the next functions returns an object without counting a reference, or null where the loop would leave.
+
+#[unsafe(export_name = "compiled_find_value")]
+unsafe extern "C" fn find_value(dict: StackRef, key: StackRef) -> *mut Object {
+    case(value_in_dict(dict.object(), key)).unwrap_or_default()
+}
+
+#[unsafe(export_name = "compiled_contains")]
+unsafe extern "C" fn contains(key: StackRef, container: StackRef) -> *mut Object {
+    case(as_object(containers::contains(container.object(), key)))
+}
+
+#[unsafe(export_name = "compiled_equal_strings")]
+unsafe extern "C" fn are_equal_strings(left: StackRef, right: StackRef) -> *mut Object {
+    let strings = exactly(left.object(), STR).zip(exactly(right.object(), STR));
+    case(as_object(strings.and_then(|it| equal_strings(it.0, it.1))))
+}
+
+#[unsafe(export_name = "compiled_next_item")]
+unsafe extern "C" fn next_item(iterator: *mut Object) -> *mut Object {
+    if keeps_items((*iterator).class)
+        && let Some(item) = iteration::next_item(iterator)
+    {
+        case(item).release_shared();
+        return item.object();
+    }
+    case(null_mut())
+}
+
+#[inline(always)]
+fn as_object(outcome: Option<bool>) -> *mut Object {
+    outcome.map_or(null_mut(), |it| StackRef::boolean(it).object())
 }
 
 /// Lets the translator, which has a memory of its own, read Python's.

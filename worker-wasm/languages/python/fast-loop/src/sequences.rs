@@ -81,26 +81,26 @@ unsafe fn as_array(
     Some(object.cast())
 }
 
-impl Machine {
-    /// Moves `item` to the end of a list.
-    #[inline(always)]
-    pub(crate) unsafe fn append(&self, list: *mut List, item: StackRef) -> Option<()> {
-        let length = (*list).length + 1;
-        if length.cast_signed() > (*list).capacity {
-            require(self.may_call && (*list).capacity >= 0)?;
-            let capacity = (length + length / 8 + 6) & !3;
-            let items = PyMem_Realloc(
-                (*list).items,
-                capacity.checked_mul(size_of::<*mut Object>())?,
-            );
-            require(!items.is_null())?;
-            ((*list).items, (*list).capacity) = case((items, capacity.cast_signed()));
-        }
-        *(*list).items.add(length - 1) = item.into_object();
-        (*list).length = length;
-        Some(())
+/// Moves `item` to the end of a list.
+#[inline(always)]
+pub(crate) unsafe fn append(list: *mut List, item: StackRef, may_call: bool) -> Option<()> {
+    let length = (*list).length + 1;
+    if length.cast_signed() > (*list).capacity {
+        require(may_call && (*list).capacity >= 0)?;
+        let capacity = (length + length / 8 + 6) & !3;
+        let items = PyMem_Realloc(
+            (*list).items,
+            capacity.checked_mul(size_of::<*mut Object>())?,
+        );
+        require(!items.is_null())?;
+        ((*list).items, (*list).capacity) = case((items, capacity.cast_signed()));
     }
+    *(*list).items.add(length - 1) = item.into_object();
+    (*list).length = length;
+    Some(())
+}
 
+impl Machine {
     /// Replaces a sequence and an integer with a new reference to `item`.
     #[inline(always)]
     pub(crate) unsafe fn load_item(&mut self, item: *mut Object) -> Option<()> {
@@ -206,7 +206,7 @@ impl Machine {
     #[inline(always)]
     pub(crate) unsafe fn append_to_comprehension(&mut self) -> Option<()> {
         let list = (*self.slot(1 + self.argument())).object();
-        self.append(list.cast(), self.top())?;
+        append(list.cast(), self.top(), self.may_call)?;
         self.discard(1);
         self.advance(1)
     }

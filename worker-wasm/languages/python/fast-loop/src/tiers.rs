@@ -8,18 +8,23 @@ use core::ptr::null_mut;
 
 use crate::coverage::case;
 use crate::cpython::{
-    _Py_Dealloc, BOOL, BUILTIN_FUNCTION, BuiltinFunction, Code, FLOAT, Frame, LIST, LIST_ITERATOR,
-    POLLS_SIGNALS, RANGE_ITERATOR, RUNTIME, STR, StackRef, TUPLE, TUPLE_ITERATOR,
+    _Py_Dealloc, BOOL, Code, FLOAT, FUNCTION, Frame, Function, LIST, LIST_ITERATOR, POLLS_SIGNALS,
+    RANGE_ITERATOR, RUNTIME, STR, StackRef, TUPLE, TUPLE_ITERATOR, interpreter,
 };
 use crate::dispatch::switch_frames;
-use crate::feedback::{Site, exit, kind};
+use crate::feedback::{Gain, Site, exit, kind};
+use crate::iteration::keeps_items;
+use crate::library::resolve;
 use crate::machine::Machine;
 use crate::numbers::{compact_int, int};
 use crate::opcodes::{
     CALL_BUILTIN_CLASS, CALL_BUILTIN_FAST, CALL_BUILTIN_FAST_WITH_KEYWORDS, CALL_BUILTIN_O,
-    CALL_LEN, RESUME_CHECK, STORE_ATTR_INSTANCE_VALUE, STORE_ATTR_SLOT,
+    CALL_LEN, CALL_METHOD_DESCRIPTOR_NOARGS, CALL_NON_PY_GENERAL, CALL_PY_EXACT_ARGS, RESUME_CHECK,
+    STORE_ATTR_INSTANCE_VALUE, STORE_ATTR_SLOT,
 };
-use crate::records::{Record, call_compiled, compile, is_hot, record_of};
+use crate::records::{
+    Record, add_heat, call_compiled, compile, give_up, is_hot, observe_callee, record_of,
+};
 use crate::references::{exactly, require};
 use crate::runtime::{LAST_STEP, step};
 
@@ -42,12 +47,12 @@ impl Machine {
 
     /// Adds to the heat of cold code. The loop leaves hot code to the driver.
     #[inline(always)]
-    pub(crate) unsafe fn warm_up(&self, heat: usize) -> Option<()> {
+    pub(crate) unsafe fn warm_up(&self, units: usize) -> Option<()> {
         let code = self.code();
         if is_hot(code) {
             return require(self.is_stepping);
         }
-        (*code).heat += heat as i32;
+        add_heat(code, units);
         Some(())
     }
 
@@ -84,16 +89,24 @@ impl Machine {
         Some(())
     }
 
-    /// Compiled code looks for no events, since nothing that it does can cause one.
+    /// Compiled code looks for no events, since nothing that it does can cause one. The calls that it has inlined
+    /// would escape a replacement for the interpreter.
     #[inline(always)]
     unsafe fn is_undisturbed(&self) -> bool {
-        (*self.thread).eval_breaker == (*self.code()).instrumentation_version && *POLLS_SIGNALS == 0
+        (*self.thread).eval_breaker == (*self.code()).instrumentation_version
+            && *POLLS_SIGNALS == 0
+            && (*interpreter()).frame_evaluator == 0
     }
 
     #[inline(always)]
     unsafe fn run(&mut self, record: *mut Record, entry: u16) -> Option<Action> {
+        if Record::is_losing(record) {
+            give_up(self.code());
+            return Some(Action::LookAgain);
+        }
         let (thread, frame) = (self.thread.addr(), self.frame.addr());
         let result = call_compiled(thread, frame, entry.into(), (*record).slot);
+        Record::book(record, Gain::Exit);
         self.next = Code::start(self.code()).add(result >> exit::BITS);
         self.set_stack_end((*self.frame).stack_end);
         Some(match result % (1 << exit::BITS) {
@@ -112,7 +125,7 @@ impl Machine {
         // Such an instruction is expected to exit, and has an entry after it.
         if !(*site).finalises {
             (*site).failures = (*site).failures.saturating_add(1);
-            self.note_operands(site);
+            self.note_operands(record, site);
             if Record::count_observation(record).is_none() {
                 compile(case(self.code()));
                 return Action::Step(None);
@@ -128,7 +141,7 @@ impl Machine {
             compile(self.code());
             return Action::LookAgain;
         }
-        self.note_operands(site);
+        self.note_operands(record, site);
         Action::Step(Some(site))
     }
 
@@ -171,7 +184,7 @@ impl Machine {
     }
 
     #[inline(always)]
-    unsafe fn note_operands(&self, site: *mut Site) {
+    unsafe fn note_operands(&self, record: *mut Record, site: *mut Site) {
         let base = self.variable((*self.code()).variable_count);
         let depth = self.stack_end().offset_from(base) as usize;
         (*site).depth = depth as u8;
@@ -182,11 +195,17 @@ impl Machine {
         | CALL_BUILTIN_FAST
         | CALL_BUILTIN_FAST_WITH_KEYWORDS
         | CALL_BUILTIN_O
-        | CALL_LEN = self.opcode()
+        | CALL_LEN
+        | CALL_METHOD_DESCRIPTOR_NOARGS
+        | CALL_NON_PY_GENERAL = self.opcode()
         {
+            let [callee, owner] = [2, 1].map(|it| *self.slot(self.argument() + it));
+            let definition = resolve(callee, owner).map(|(definition, _)| definition);
+            (*site).callee = definition.unwrap_or(callee.object().addr()) as u32;
+        } else if self.opcode() == CALL_PY_EXACT_ARGS {
             let callee = (*self.slot(self.argument() + 2)).object();
-            let function = exactly::<BuiltinFunction>(callee, BUILTIN_FUNCTION);
-            (*site).callee = function.map_or(callee.addr(), |it| (*it).definition) as u32;
+            let code = exactly::<Function>(callee, FUNCTION).map(|it| (*it).code);
+            (*site).callee = code.and_then(|it| observe_callee(record, it)).unwrap_or(0);
         } else if let STORE_ATTR_INSTANCE_VALUE | STORE_ATTR_SLOT = self.opcode()
             && let Some(owner) = self.known_owner()
         {
@@ -226,6 +245,7 @@ unsafe fn kind_of(value: StackRef) -> u16 {
         class if class == RANGE_ITERATOR => kind::RANGE_ITERATOR,
         class if class == LIST_ITERATOR => kind::LIST_ITERATOR,
         class if class == TUPLE_ITERATOR => kind::TUPLE_ITERATOR,
+        class if keeps_items(class) => kind::KEEPING_ITERATOR | temporary,
         _ => kind::OTHER | temporary,
     }
 }
