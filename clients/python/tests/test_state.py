@@ -13,6 +13,7 @@ from concurrent.futures import ProcessPoolExecutor
 from multiprocessing import get_context
 
 import pytest
+from device import Device
 
 from cluster_client import ClusterExecutor, DeviceDiffers
 
@@ -208,6 +209,16 @@ def test_repeated_attempt_counts_towards_max_tasks_per_child(state, monkeypatch,
     monkeypatch.setattr(state, "_run", run_after_lost_attempts)
     with ClusterExecutor(initializer=start, max_tasks_per_child=limit) as pool:
         assert pool.submit(count, 0).result() == (2, 1)
+
+
+@pytest.mark.parametrize("setting", ["off", "on"])
+def test_variable_switches_the_compiler_off(state, monkeypatch, setting):
+    monkeypatch.setenv("CLUSTER_COMPILER", setting)
+    texts, run = [], Device.run
+    monkeypatch.setattr(Device, "run", lambda device, text, *rest: texts.append(text) or run(device, text, *rest))
+    with ClusterExecutor() as pool:
+        assert pool.submit(abs, -1).result() == 1
+    assert {"# compiler: off" in it.splitlines() for it in texts} == {setting == "off"}
 
 
 def test_fresh_interpreter_on_real_devices(account, real_pool):

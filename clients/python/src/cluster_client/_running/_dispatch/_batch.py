@@ -5,6 +5,7 @@ from __future__ import annotations
 import base64
 import hashlib
 import json
+import os
 import uuid
 from functools import cache, lru_cache
 from typing import Any
@@ -154,8 +155,8 @@ class Batch:
         variables = self._variables if self._needs.modules else ()
         self.offers_modules = bool(packages.get("offered"))
         imports, uses_job = frozenset(self._needs.imports) - _ALWAYS_IMPORTED, self._needs.uses_job
-        task_limit = batch_options.task_limit
-        code = _program_blob(imports, uses_job, variables, json.dumps(packages), self._code_pages, task_limit)
+        directives = _directives(batch_options.task_limit)
+        code = _program_blob(imports, uses_job, variables, json.dumps(packages), self._code_pages, directives)
         names = list(dict.fromkeys(attempt.name for attempt in self.attempts))
         calls: dict[str, Any] = {
             "definitions": self._entries,
@@ -193,6 +194,12 @@ def _configured_session(session: str, steps: tuple[Step, ...]) -> str:
     return f"{session[: _MAX_SESSION_CHARACTERS - len(suffix) - 1]}-{suffix}"
 
 
+def _directives(task_limit: int | None) -> str:
+    """Returns the lines of a program that the devices' runtime reads."""
+    text = f"\n# tasks per interpreter: {task_limit:d}\n" if task_limit else ""
+    return text + ("\n# compiler: off\n" if os.environ.get("CLUSTER_COMPILER") == "off" else "")
+
+
 @lru_cache(maxsize=32)
 def _program_blob(
     imports: frozenset[str],
@@ -200,7 +207,7 @@ def _program_blob(
     variables: tuple[tuple[str, str], ...],
     packages: str,
     pages: tuple[int, int] | None,
-    task_limit: int | None,
+    directives: str,
 ) -> Blob:
     text = program(frozenset() if variables or pages else imports, uses_job=uses_job, packages=packages)
     text += "\n\nfrom cluster_client import _overlay\nfrom cluster_client._device import _files\n\n"
@@ -210,9 +217,7 @@ def _program_blob(
     if variables or pages:
         text += "\n\nfrom cluster_client._device._environment import import_with\n\n"
         text += f"import_with({dict(variables)!r}, {sorted(imports)!r})\n"
-    if task_limit:
-        text += f"\n# tasks per interpreter: {task_limit:d}\n"  # The devices' runtime reads this line.
-    return _blob(text.encode())
+    return _blob((text + directives).encode())
 
 
 @cache
