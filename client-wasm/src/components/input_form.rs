@@ -118,7 +118,7 @@ fn reading_options(store: Store, fields: Fields) -> Element {
             "Its key, such as data.rows.",
         ),
     ];
-    let choices: [(_, _, &[_]); 5] = [
+    let choices: [(_, _, &[_]); 6] = [
         (
             Field::Format,
             "Format",
@@ -150,6 +150,11 @@ fn reading_options(store: Store, fields: Fields) -> Element {
                 ("fill", "repeat the value"),
                 ("empty", "leave the others empty"),
             ],
+        ),
+        (
+            Field::Filtered,
+            "Filtered or hidden rows of a workbook",
+            &[("", "reject"), ("skip", "skip"), ("keep", "keep as items")],
         ),
         (
             Field::Quote,

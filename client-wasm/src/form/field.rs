@@ -97,6 +97,8 @@ pub enum Field {
     Totals,
     /// The value of the cells that a merged cell covers.
     Merged,
+    /// `skip` or `keep`, for the hidden rows of a workbook.
+    Filtered,
     /// The mark for missing values in a table.
     Missing,
     /// The key of the list in a JSON object.
@@ -171,7 +173,7 @@ pub fn is_starter(code: &str) -> bool {
 
 impl Field {
     /// All fields, in the order of their declaration.
-    pub const ALL: [Self; 61] = [
+    pub const ALL: [Self; 62] = [
         Self::Code,
         Self::Args,
         Self::TimeoutMs,
@@ -221,6 +223,7 @@ impl Field {
         Self::Ragged,
         Self::Totals,
         Self::Merged,
+        Self::Filtered,
         Self::Missing,
         Self::List,
         Self::Encoding,
@@ -236,11 +239,12 @@ impl Field {
     ];
 
     /// The options for reading a file. Their ids are their names in the API and in `cluster map`.
-    pub const READING: [Self; 13] = [
+    pub const READING: [Self; 14] = [
         Self::Types,
         Self::Ragged,
         Self::Totals,
         Self::Merged,
+        Self::Filtered,
         Self::Missing,
         Self::List,
         Self::Encoding,
@@ -319,6 +323,7 @@ impl Field {
             Self::Ragged => "ragged",
             Self::Totals => "totals",
             Self::Merged => "merged",
+            Self::Filtered => "filtered",
             Self::Missing => "missing",
             Self::List => "list",
             Self::Encoding => "encoding",
@@ -384,6 +389,7 @@ impl Field {
             | Self::Ragged
             | Self::Totals
             | Self::Merged
+            | Self::Filtered
             | Self::Missing
             | Self::List
             | Self::Encoding

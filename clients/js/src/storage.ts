@@ -37,6 +37,8 @@ export interface Reading {
   readonly totals?: 'reject' | 'skip' | 'keep' | readonly number[];
   /** Whether the cells that a merged cell covers get its value. */
   readonly merged?: 'fill' | 'empty';
+  /** Whether the rows that a workbook hides are left out or are items. */
+  readonly filtered?: 'skip' | 'keep';
   /** The table's own mark for missing values, such as `***`. */
   readonly missing?: string;
   /** The key of the list in a JSON object, such as `features`. */

@@ -59,6 +59,9 @@ impl ReadError {
             )
         };
         Some(match &self.cause {
+            DatasetError::HiddenRows => {
+                format!("set {} to send them to volunteers", set("filtered", "keep"))
+            }
             DatasetError::Binary => format!(
                 "send a table, JSON or lines of text, or set {} if it is UTF-16 without a byte order mark",
                 set("encoding", "utf-16le")

@@ -16,7 +16,7 @@ pub enum DatasetError {
     Io(#[from] io::Error),
 
     #[error(
-        "Unknown option '{0}'; the options are name, advice, format, types, header, delimiter, quote, comment, ragged, totals, merged, missing, list, encoding and sheet."
+        "Unknown option '{0}'; the options are name, advice, format, types, header, delimiter, quote, comment, ragged, totals, merged, filtered, missing, list, encoding and sheet."
     )]
     UnknownOption(String),
     #[error("{option} cannot be '{value}'; it must be {allowed}.")]
@@ -185,6 +185,8 @@ pub enum DatasetError {
     WorkbookTooLarge { limit: &'static str },
     #[error("Only hidden sheets have cells: {sheets}")]
     HiddenSheets { sheets: String },
+    #[error("The sheet hides all its rows")]
+    HiddenRows,
     #[error("The workbook cannot be read: {0}; open and save it again, or save it as CSV.")]
     Workbook(String),
     #[error("The workbook has a table in each of the sheets {sheets}")]

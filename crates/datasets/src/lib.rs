@@ -28,7 +28,7 @@ use http_api::{DataFormat, DatasetSummary};
 pub use advice::ReadError;
 pub use error::DatasetError;
 pub use items::Sink;
-pub use options::{CellType, Header, MergedCells, Options, Quoting, Totals};
+pub use options::{CellType, Header, HiddenRows, MergedCells, Options, Quoting, Totals};
 pub use table::{UnclearValue, text_note, typed_values};
 
 use content::Content;

@@ -33,6 +33,8 @@ pub struct Options {
     pub totals: Totals,
     /// Without this, merged cells put their columns in doubt.
     pub merged: Option<MergedCells>,
+    /// Without this, the hidden rows of a workbook are left out, and put the table in doubt.
+    pub filtered: Option<HiddenRows>,
     /// The texts that mark a missing value in a table, which becomes null.
     pub missing: Vec<String>,
     /// Doubts about the tables from which the file's items were taken.
@@ -96,6 +98,13 @@ pub enum MergedCells {
     Empty,
 }
 
+/// The treatment of the rows that a workbook hides, by hand or by a filter.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum HiddenRows {
+    Skip,
+    Keep,
+}
+
 /// Whether `"` encloses cells.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum Quoting {
@@ -152,6 +161,7 @@ impl Default for Options {
             has_short_rows: false,
             totals: Totals::Reject,
             merged: None,
+            filtered: None,
             missing: Vec::new(),
             doubts: Vec::new(),
             list: None,
@@ -201,6 +211,7 @@ impl Options {
                 "ragged" => return Err(invalid_value("ragged", value, "fill or reject")),
                 "totals" => self.totals = totals(value)?,
                 "merged" => self.merged = Some(merged(value)?),
+                "filtered" => self.filtered = Some(filtered(value)?),
                 "missing" if value.trim().is_empty() => {
                     return Err(invalid_value(
                         "missing",
@@ -236,10 +247,11 @@ impl Options {
         if requested != Auto && requested != found && (is_binary(requested) || is_binary(found)) {
             return Err(DatasetError::WrongFormat { requested, found });
         }
-        let rules: [(_, _, &[DataFormat]); 12] = [
+        let rules: [(_, _, &[DataFormat]); 13] = [
             ("ragged", self.has_short_rows, &[Csv, Xlsx]),
             ("totals", self.totals != Totals::Reject, &[Csv, Xlsx]),
             ("merged", self.merged.is_some(), &[Xlsx]),
+            ("filtered", self.filtered.is_some(), &[Csv, Xlsx]),
             ("missing", !self.missing.is_empty(), &[Csv, Xlsx]),
             ("list", self.list.is_some(), &[Json]),
             ("types", !self.types.is_empty(), &[Csv, Xlsx]),
@@ -382,6 +394,14 @@ fn merged(value: &str) -> Result<MergedCells, DatasetError> {
     }
 }
 
+fn filtered(value: &str) -> Result<HiddenRows, DatasetError> {
+    match value {
+        "skip" => Ok(HiddenRows::Skip),
+        "keep" => Ok(HiddenRows::Keep),
+        _ => Err(invalid_value("filtered", value, "skip or keep")),
+    }
+}
+
 fn comment(value: &str) -> Result<u8, DatasetError> {
     match value.as_bytes() {
         [one] if one.is_ascii_punctuation() && *one != b'"' => Ok(*one),
@@ -443,7 +463,7 @@ mod tests {
             (
                 "fromat",
                 "csv",
-                "format, types, header, delimiter, quote, comment, ragged, totals, merged, missing, list, encoding and sheet",
+                "format, types, header, delimiter, quote, comment, ragged, totals, merged, filtered, missing, list, encoding and sheet",
             ),
             ("format", "excel", "one of: auto, ndjson"),
             ("types", "zip:int", "one of: text, number"),

@@ -39,7 +39,7 @@ pub use typed::{UnclearValue, text_note, typed_values};
 
 use crate::error::{DatasetError, counted, excerpt};
 use crate::items::Items;
-use crate::options::{CellType, Header, MergedCells, Options, Totals};
+use crate::options::{CellType, Header, HiddenRows, MergedCells, Options, Totals};
 use crate::string::write_text;
 use column::Column;
 use doubts::FirstRow;
@@ -55,12 +55,14 @@ const MAX_NOTES: usize = 20;
 /// Maximum number of column names in an error message.
 const MAX_NAMES: usize = 50;
 
-/// A sheet's merged ranges and hidden columns.
+/// A sheet's merged ranges, and its hidden columns and rows.
 #[derive(Debug, Clone, Copy, Default)]
 struct Formatting<'s> {
     merged: &'s [Dimensions],
     /// Whether each column is hidden.
     hidden: &'s [bool],
+    /// In ascending order.
+    hidden_lines: &'s [u64],
 }
 
 /// Reads delimited text, such as CSV.
@@ -113,6 +115,7 @@ pub(crate) fn read_workbook(
     let formatting = Formatting {
         merged: &sheet.merged_ranges()?,
         hidden: &std::mem::take(&mut sheet.hidden),
+        hidden_lines: &std::mem::take(&mut sheet.hidden_lines),
     };
     let mut summary = read(&mut sheet, formatting, options, items, DataFormat::Xlsx)?;
     if let Some(line) = sheet.rounded {
@@ -169,15 +172,24 @@ fn find_header(table: &mut dyn Source, options: &Options) -> Result<Layout, Data
 
 fn read_rows(
     table: &mut dyn Source,
-    Formatting { merged, hidden }: Formatting<'_>,
+    formatting: Formatting<'_>,
     options: &Options,
     mut items: Items<'_>,
     format: DataFormat,
 ) -> Result<DatasetSummary, DatasetError> {
     let mut layout = find_header(table, options)?;
     let mut notes = std::mem::take(&mut layout.notes);
+    let Formatting { merged, hidden, .. } = formatting;
+    let hidden_lines = hidden::filled(table, layout.last_line, formatting.hidden_lines)?;
+    let withheld = match options.filtered {
+        Some(HiddenRows::Keep) => &[][..],
+        Some(HiddenRows::Skip) | None => &hidden_lines,
+    };
     // By default, `infer` searches for totals only if it meets a label, which saves most tables a pass.
     let skipped = match options.totals {
+        _ if !hidden_lines.is_empty() => {
+            totals::lines_to_skip_in_sheet(table, layout.last_line, &options.totals, &hidden_lines)?
+        }
         Totals::Reject => Vec::new(),
         Totals::Skip | Totals::Keep | Totals::Lines(_) => {
             totals::lines_to_skip(table, layout.last_line, &options.totals)?
@@ -189,7 +201,7 @@ fn read_rows(
     }
     let unlabelled = totals::named_in_vain(table, layout.last_line, &options.totals, &skipped)?;
     let in_header = merged.partition_point(|it| u64::from(it.start.0) < layout.last_line);
-    let table = &mut Merged {
+    let mut whole = Merged {
         table: &mut totals::Without {
             table,
             lines: &skipped,
@@ -200,7 +212,17 @@ fn read_rows(
         max_bytes: items.max_bytes(),
         covered: BTreeMap::new(),
     };
+    // A merged cell that begins in a hidden row still shows in the others.
+    let table = &mut totals::Without {
+        table: &mut whole,
+        lines: withheld,
+    };
     let (columns, mut doubts) = infer(table, &layout, hidden, options, &mut notes)?;
+    let blank = write(table, &layout, &columns, &mut items)?;
+    if options.filtered.is_none() && !withheld.is_empty() {
+        let lines = totals::listed(withheld);
+        doubts.insert(0, doubts::about_hidden_rows(&lines, options.style));
+    }
     if let Some(line) = layout.lost_item {
         doubts.insert(0, doubts::about_lost_item(line, &layout, options.style));
     }
@@ -208,7 +230,7 @@ fn read_rows(
         doubts.push(doubts::about_unlabelled(&totals::listed(&unlabelled)));
     }
     if options.merged.is_none() {
-        doubts.extend(table.covered.iter().filter_map(|(at, line)| {
+        doubts.extend(whole.covered.iter().filter_map(|(at, line)| {
             Some(doubts::about_merged(
                 &columns[*at].as_ref()?.name,
                 *line,
@@ -216,7 +238,6 @@ fn read_rows(
             ))
         }));
     }
-    let blank = write(table, &layout, &columns, &mut items)?;
     if blank > 0 && options.header != Header::None {
         let rows = counted(blank, "empty row");
         if columns.iter().flatten().count() == 1 {
@@ -224,6 +245,9 @@ fn read_rows(
         } else if format == DataFormat::Xlsx {
             notes.push(format!("The table continues after {rows}, without an item"));
         }
+    }
+    if items.count() == 0 && !withheld.is_empty() {
+        return Err(DatasetError::HiddenRows);
     }
     if items.count() == 0 {
         return Err(DatasetError::NoRows {

@@ -44,6 +44,8 @@ pub struct ReadOptions {
     pub totals: Option<String>,
     /// `fill` or `empty`.
     pub merged: Option<String>,
+    /// `skip` or `keep`, for the hidden rows of a workbook.
+    pub filtered: Option<String>,
     /// The texts that mark a missing value.
     pub missing: Vec<String>,
     /// The key of a list in a JSON object.
@@ -72,6 +74,7 @@ impl ReadOptions {
             ("ragged", &self.ragged),
             ("totals", &self.totals),
             ("merged", &self.merged),
+            ("filtered", &self.filtered),
             ("list", &self.list),
         ];
         let given = (single.into_iter()).filter_map(|(name, value)| Some((name, value.clone()?)));

@@ -451,6 +451,11 @@ fn data() -> Vec<Route> {
                         "the cells that a merged cell covers",
                     )
                     .query(
+                        "filtered",
+                        one_of("skip, keep"),
+                        "the rows that a workbook hides",
+                    )
+                    .query(
                         "missing",
                         text(),
                         "a mark for missing values in a table (repeatable)",

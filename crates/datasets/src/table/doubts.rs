@@ -257,6 +257,16 @@ pub(super) fn about_hidden(column: &str, style: OptionStyle) -> Doubt {
     Doubt::new(Some(column), message)
 }
 
+/// Hidden rows may be private, or data that a filter has left out, so they concern every program.
+pub(super) fn about_hidden_rows(lines: &str, style: OptionStyle) -> Doubt {
+    let [skip, keep] = ["skip", "keep"].map(|it| style.option("filtered", it));
+    let message = format!(
+        "The sheet hides {lines}, which volunteers could read; set {skip} to leave hidden rows out, or {keep} to send \
+         them as items"
+    );
+    Doubt::new(None, message)
+}
+
 /// Bounds the list. The last doubt that remains stands for those that are dropped, so it concerns every program.
 pub(crate) fn limit(doubts: &mut Vec<Doubt>) {
     if doubts.len() > MAX_DOUBTS + 1 {

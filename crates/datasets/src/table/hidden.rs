@@ -1,12 +1,17 @@
-//! The columns that a sheet hides, which `calamine` does not report.
+//! The columns and rows that a sheet hides, which `calamine` does not report.
 
+use std::collections::BTreeSet;
 use std::io::{BufReader, Read, Seek};
 
 use calamine::XlsxError;
 use quick_xml::Reader;
 use quick_xml::escape::unescape;
 use quick_xml::events::{BytesStart, Event};
+use shared::limits::MAX_SHEET_ROWS;
 use zip::ZipArchive;
+
+use super::row::Source;
+use crate::error::DatasetError;
 
 /// Returns whether each of the first `width` columns of a sheet is hidden.
 pub(super) fn columns(
@@ -19,8 +24,7 @@ pub(super) fn columns(
     let mut ends = vec![0; width];
     each_element(archive, &path, "col", |range| {
         let number = |name| attribute(range, name)?.parse::<f64>().ok();
-        let is_marked = attribute(range, "hidden").is_some_and(|it| it == "1" || it == "true");
-        if (is_marked || number("width") == Some(0.0))
+        if is_hidden(range, "width")
             && let Some(first) = number("min")
             && let Some(end) = ends.get_mut((first as usize).saturating_sub(1))
         {
@@ -28,11 +32,52 @@ pub(super) fn columns(
         }
     })?;
     let mut reached = 0;
-    let is_hidden = |(column, end): (usize, usize)| {
+    let is_covered = |(column, end): (usize, usize)| {
         reached = end.max(reached);
         column < reached
     };
-    Ok(ends.into_iter().enumerate().map(is_hidden).collect())
+    Ok(ends.into_iter().enumerate().map(is_covered).collect())
+}
+
+/// Returns the lines of a sheet that are hidden, by hand or by a filter, in ascending order.
+pub(super) fn lines(
+    archive: &mut ZipArchive<impl Read + Seek>,
+    sheet: &str,
+) -> Result<Vec<u64>, XlsxError> {
+    let path = path_of(archive, sheet)?;
+    let (mut lines, mut line) = (BTreeSet::new(), 0_u64);
+    each_element(archive, &path, "row", |row| {
+        let number = attribute(row, "r").and_then(|it| it.parse().ok());
+        line = number.unwrap_or(line.saturating_add(1));
+        if line <= MAX_SHEET_ROWS && is_hidden(row, "ht") {
+            lines.insert(line);
+        }
+    })?;
+    Ok(Vec::from_iter(lines))
+}
+
+/// Returns those of the ascending `lines` that have cells and follow the line `header`.
+pub(super) fn filled(
+    table: &mut dyn Source,
+    header: u64,
+    lines: &[u64],
+) -> Result<Vec<u64>, DatasetError> {
+    let mut filled = BTreeSet::new();
+    if !lines.is_empty() {
+        table.each(&mut |row| {
+            if row.line > header && lines.binary_search(&row.line).is_ok() {
+                filled.insert(row.line);
+            }
+            Ok(true)
+        })?;
+    }
+    Ok(Vec::from_iter(filled))
+}
+
+/// Whether a row or column is marked as hidden, or has 0 in the attribute `size`.
+fn is_hidden(element: &BytesStart<'_>, size: &str) -> bool {
+    attribute(element, "hidden").is_some_and(|it| it == "1" || it == "true")
+        || attribute(element, size).is_some_and(|it| it.parse() == Ok(0.0))
 }
 
 /// Follows the package's relationships to the part that has a sheet's cells.
@@ -69,7 +114,7 @@ fn target(
     })
 }
 
-/// Visits the elements with a name in one part, up to the cells of a sheet.
+/// Visits the elements with a name in one part. Only a search for rows goes on into the cells of a sheet.
 fn each_element(
     archive: &mut ZipArchive<impl Read + Seek>,
     path: &str,
@@ -89,7 +134,7 @@ fn each_element(
         let event = reader.read_event_into(&mut buffer)?;
         if let Event::Start(element) | Event::Empty(element) = &event {
             match element.local_name().as_ref() {
-                "sheetData" => return Ok(()),
+                "sheetData" if name != "row" => return Ok(()),
                 found if found == name => visit(element),
                 _ => {}
             }

@@ -265,6 +265,24 @@ pub(super) fn lines_to_skip(
     }
 }
 
+/// Does the same for a sheet with `hidden` lines. Its totals may add up all rows, or only the visible ones.
+pub(super) fn lines_to_skip_in_sheet(
+    table: &mut dyn Source,
+    header: u64,
+    option: &Totals,
+    hidden: &[u64],
+) -> Result<Vec<u64>, DatasetError> {
+    let visible = &mut Without {
+        table,
+        lines: hidden,
+    };
+    let mut lines = lines_to_skip(visible, header, option)?;
+    lines.extend(lines_to_skip(table, header, option)?);
+    lines.sort_unstable();
+    lines.dedup();
+    Ok(lines)
+}
+
 /// Returns the lines of the items that `option` names, but that are not among the `skipped` ones.
 pub(super) fn named_in_vain(
     table: &mut dyn Source,

@@ -168,6 +168,7 @@ impl Workbook {
         let mut sheet = Sheet::new(&mut self.book, name.clone(), self.max_bytes);
         sheet.hidden =
             hidden::columns(&mut self.archive, name, MAX_COLUMNS).map_err(workbook_error)?;
+        sheet.hidden_lines = hidden::lines(&mut self.archive, name).map_err(workbook_error)?;
         Ok((sheet, note))
     }
 }
@@ -202,6 +203,7 @@ pub(super) struct Sheet<'w> {
     pub(super) rounded: Option<u64>,
     /// Whether each column is hidden. It is empty while the sheet is only probed.
     pub(super) hidden: Vec<bool>,
+    pub(super) hidden_lines: Vec<u64>,
     max_bytes: usize,
 }
 
@@ -212,6 +214,7 @@ impl<'w> Sheet<'w> {
             name,
             rounded: None,
             hidden: Vec::new(),
+            hidden_lines: Vec::new(),
             max_bytes,
         }
     }

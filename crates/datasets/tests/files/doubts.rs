@@ -374,6 +374,45 @@ fn cells_that_a_workbook_leaves_open_are_in_doubt() {
 }
 
 #[test]
+fn hidden_rows_are_read_only_on_request() {
+    let text = |text: &str| format!(r#"<c t="inlineStr"><is><t>{text}</t></is></c>"#);
+    let row = |attributes: &str, name: &str, size: u32| {
+        format!("<row {attributes}>{}<c><v>{size}</v></c></row>", text(name))
+    };
+    let header = format!("<row>{}{}</row>", text("name"), text("size"));
+    let book = |rows: &[String]| workbook(&[("S", &(header.clone() + &rows.concat()))]);
+    for hidden in [r#"hidden="1""#, r#"r="3" hidden="true""#, r#"ht="0""#] {
+        let file = book(&[row("", "a", 1), row(hidden, "b", 2), row("", "c", 4)]);
+        let advice = ["hides line 3", "filtered=skip", "filtered=keep"];
+        assert_eq!(doubted(&file, &advice), None);
+        assert_eq!(items(&file).len(), 2);
+        assert_eq!(values(&file, &["filtered=skip"]), "1 4");
+        assert_eq!(values(&file, &["filtered=keep"]), "1 2 4");
+    }
+    let hidden = r#"hidden="1""#;
+    // SUM adds the hidden rows too, and SUBTOTAL does not.
+    for total in [15, 13] {
+        let file = book(&[
+            row("", "a", 1),
+            row(hidden, "b", 2),
+            row("", "c", 4),
+            row("", "d", 8),
+            row("", "North Total", total),
+        ]);
+        for (policy, sizes) in [("skip", "1 4 8"), ("keep", "1 2 4 8")] {
+            let error = read(&file, &[("filtered", policy)]).unwrap_err();
+            assert!(error.to_string().contains("North Total"), "{error}");
+            let option = format!("filtered={policy}");
+            assert_eq!(values(&file, &[&option, "totals=6"]), sizes);
+        }
+    }
+    let file = book(&[row("", "a", 1), format!("<row {hidden}/>")]);
+    assert_eq!(values(&file, &[]), "1");
+    let error = read(book(&[row(hidden, "a", 1)]), &[]).unwrap_err();
+    assert!(error.to_string().contains("filtered=keep"), "{error}");
+}
+
+#[test]
 fn hidden_columns_and_sheets_are_read_only_on_request() {
     let cell = |text: &str| format!(r#"<c t="inlineStr"><is><t>{text}</t></is></c>"#);
     let row = |cells: [&str; 3]| format!("<row>{}</row>", cells.map(cell).concat());

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use std::fs::File;
 use std::path::Path;
 
-use datasets::{CellType, DatasetError, Header, Options, ReadError, Totals};
+use datasets::{CellType, DatasetError, Header, HiddenRows, Options, ReadError, Totals};
 use http_api::{DataFormat, DatasetSummary, OptionStyle};
 use serde_json::Value;
 
@@ -129,6 +129,7 @@ impl NameListArgs {
             header: Header::None,
             has_short_rows: true,
             totals: Totals::Keep,
+            filtered: Some(HiddenRows::Keep),
             ..plain.clone()
         };
         // A student's number 007 must not become 7.

@@ -46,6 +46,9 @@ pub(crate) struct InputArgs {
     /// The cells that a merged cell covers: fill them with its value, or leave them empty
     #[arg(long, value_name = "POLICY")]
     merged: Option<String>,
+    /// Rows that a workbook hides, by a filter or by hand: skip them, or keep them as items
+    #[arg(long, value_name = "POLICY")]
+    filtered: Option<String>,
     /// Accept files whose columns differ; each item has the columns of its own file
     #[arg(long)]
     pub(super) mixed_columns: bool,
@@ -91,6 +94,7 @@ impl InputArgs {
             totals: self.totals.clone(),
             missing: self.missing.clone(),
             merged: self.merged.clone(),
+            filtered: self.filtered.clone(),
             list: self.list.clone(),
             doubts: Vec::new(),
         })

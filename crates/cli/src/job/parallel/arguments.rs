@@ -10,7 +10,7 @@ use crate::terminal::output;
 
 const SEPARATORS: [&str; 4] = [":::", ":::+", "::::", "::::+"];
 /// Options of `cluster map` that are about tables, or about results that are values. Some have a namesake in GNU parallel.
-const INAPPLICABLE: &str = "arg args-json bom comment delimiter detach encoding file-column format header incremental \
+const INAPPLICABLE: &str = "arg args-json bom comment delimiter detach encoding file-column filtered format header incremental \
     json list merged missing mixed-columns on-shard-error output-name ragged raw-formulas reducer sheet totals types quote";
 
 #[derive(Debug, clap::Args)]
