@@ -21,9 +21,9 @@ from . import imports
 
 # The runtime bundle has the client's module in this package. Type checks use the client itself.
 if sys.platform == 'emscripten':
-    from ._common._state import Watch, _generator_reader
+    from ._common._state import Watch, generator_reader
 else:
-    from cluster_client._common._state import Watch, _generator_reader
+    from cluster_client._common._state import Watch, generator_reader
 
 _SEEDS = re.compile(r'seed|set_?state')
 _MAX_SEED_BYTES = 64
@@ -207,7 +207,7 @@ def _cached_generators() -> Iterator[tuple[Any, tuple[str, Callable[[], object]]
     """`functools.cache` keeps its values where `Watch` does not look."""
     for name, function in (it for module in _own_modules() for it in vars(module).items()):
         is_filled = type(function) is functools._lru_cache_wrapper and function.cache_info().currsize
-        if is_filled and not inspect.signature(function).parameters and (read := _generator_reader(function())):
+        if is_filled and not inspect.signature(function).parameters and (read := generator_reader(function())):
             yield function(), (f'`{name}`', read)
 
 
