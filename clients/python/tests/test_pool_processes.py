@@ -3,6 +3,7 @@
 import importlib.util
 import json
 import multiprocessing
+import sys
 
 from test_hybrid import directory, run, sides  # noqa: F401
 
@@ -27,9 +28,12 @@ VARIABLES = [
     ("P = {*'abcdefgh', ('a', frozenset('xyz'))}", "", "P", ""),
     ("Q = pathlib.Path('a/b'), re.compile('a'), functools.partial(max, 1), re.I", "str(Q[0])", "Q", ""),
     ("W = [__file__], pathlib.Path(__file__).parent, os.path.dirname(__file__)", "", "W", ""),
-    ("class Grid:\n  @functools.cached_property\n  def table(self): return [1]\nR = Grid()", "R.table", "R", ""),
     ("S, T = None, {}\ndef set_up(): global S; S = 1; T['a'] = 1", "", "S, T", ""),
 ]
+if sys.version_info >= (3, 12):  # An earlier `cached_property` has a lock, which loky cannot send.
+    VARIABLES.append(
+        ("class Grid:\n  @functools.cached_property\n  def table(self): return [1]\nR = Grid()", "R.table", "R", "")
+    )
 if importlib.util.find_spec("numpy"):
     VARIABLES.append(("import numpy\nU, V = numpy.zeros(9), numpy.ones(9)", "U[3] = V.sum()", "U, V", "U"))
 SURVEY = """
