@@ -13,8 +13,9 @@ use crate::app::App;
 use crate::dispatch::Overloaded;
 use crate::http::problem::ApiError;
 
-/// Timeout for the database in a readiness check.
-const STORE_TIMEOUT: Duration = Duration::from_secs(3);
+/// Timeout for the database in a readiness check. SQLite waits two seconds for a lock, and the check may queue behind
+/// another such wait, so a shorter timeout would call a locked database slow.
+const STORE_TIMEOUT: Duration = Duration::from_secs(6);
 
 /// `GET /health`, `GET /healthz`: whether the process responds.
 pub(crate) async fn health(State(app): State<App>) -> Json<Health> {
