@@ -286,12 +286,8 @@ fn infer(
             .find(|(requested, _)| requested == name)
             .map(|(_, kind)| *kind)
     };
-    let kind_at = |at: usize| {
-        let if_hidden = (hidden.get(at) == Some(&true)).then_some(CellType::Skip);
-        requested(&layout.names[at]).or(if_hidden)
-    };
-    let infer = |(at, name): (usize, &String)| Inference::new(name.clone(), kind_at(at));
-    let mut columns: Vec<Inference> = layout.names.iter().enumerate().map(infer).collect();
+    let infer = |name: &String| Inference::new(name.clone(), requested(name));
+    let mut columns: Vec<Inference> = layout.names.iter().map(infer).collect();
     check_types(&options.types, layout)?;
     let has_short_rows = table.has_short_rows();
     let (mut has_label, mut first_row) = (false, None);
@@ -321,13 +317,15 @@ fn infer(
         if *is_unnamed && column.is_empty() {
             return None;
         }
-        if kind_at(number - 1) == Some(CellType::Skip) {
-            let name = &layout.names[number - 1];
-            withheld.extend(
-                requested(name)
-                    .is_none()
-                    .then(|| doubts::about_hidden(name, options.style)),
-            );
+        let requested = requested(&layout.names[number - 1]);
+        if requested == Some(CellType::Skip) {
+            return None;
+        }
+        if requested.is_none() && hidden.get(number - 1) == Some(&true) {
+            // The notes and the doubt would quote its cells.
+            let (column, doubt) = column.finish(notation, options.style, &mut Vec::new());
+            let kind = doubt.is_none().then(|| column.kind());
+            withheld.push(doubts::about_hidden(&column.name, kind, options.style));
             return None;
         }
         let (column, doubt) = column.finish(notation, options.style, notes);

@@ -248,11 +248,16 @@ pub(super) fn about_merged(column: &str, line: u64, style: OptionStyle) -> Doubt
     Doubt::new(Some(column), message)
 }
 
-pub(super) fn about_hidden(column: &str, style: OptionStyle) -> Doubt {
-    let [skip, text] = ["skip", "text"].map(|it| style.column_type(column, it));
+/// `kind` is the type of the column's cells, unless that is in doubt too.
+pub(super) fn about_hidden(column: &str, kind: Option<ColumnType>, style: OptionStyle) -> Doubt {
+    let [skip, number, text] = ["skip", "number", "text"].map(|it| style.column_type(column, it));
+    let send = match kind {
+        Some(kind) => style.column_type(column, kind),
+        None => format!("its type, such as {number} or {text},"),
+    };
     let message = format!(
-        "The column '{column}' is hidden, and was left out because volunteers could read it; set {skip} to confirm \
-         that, or send it with its type, as in {text}"
+        "The column '{column}' is hidden, so it was left out; set {skip} to confirm that, or {send} to send it to \
+         volunteers"
     );
     Doubt::new(Some(column), message)
 }
@@ -261,8 +266,7 @@ pub(super) fn about_hidden(column: &str, style: OptionStyle) -> Doubt {
 pub(super) fn about_hidden_rows(lines: &str, style: OptionStyle) -> Doubt {
     let [skip, keep] = ["skip", "keep"].map(|it| style.option("filtered", it));
     let message = format!(
-        "The sheet hides {lines}, which volunteers could read; set {skip} to leave hidden rows out, or {keep} to send \
-         them as items"
+        "The sheet hides {lines}; set {skip} to leave hidden rows out, or {keep} to send them to volunteers"
     );
     Doubt::new(None, message)
 }

@@ -431,6 +431,12 @@ fn hidden_columns_and_sheets_are_read_only_on_request() {
             r#""private""#
         );
     }
+    let prices = r#"<cols><col min="2" max="2" hidden="1"/></cols>"#.to_owned()
+        + &format!("<row>{}{}</row>", cell("part"), cell("price"))
+        + &format!("<row>{}<c><v>20</v></c></row>", cell("rail"));
+    let file = workbook(&[("Prices", &prices)]);
+    let column = doubted(&file, &["or types=price:number to send it"]);
+    assert_eq!(column.as_deref(), Some("price"));
     let list = "<row><c><v>7</v></c></row>";
     let file = workbook(&[("Hidden", &rows), ("List", list)]);
     assert_eq!(values(&file, &["header=none"]), "7");
