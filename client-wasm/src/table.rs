@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use http_api::{ColumnType, DataFormat, DatasetView};
+use http_api::{ColumnType, DataFormat, DatasetView, Doubt};
 use serde_json::value::RawValue;
 
 use crate::format;
@@ -28,6 +28,8 @@ pub struct Table {
     pub rows: Vec<Vec<String>>,
     /// The first item as JSON; `None` if the dataset is empty.
     pub first: Option<String>,
+    /// The warnings for which a program may be refused.
+    pub doubts: Vec<Doubt>,
     /// The server's notes on how it parsed the file.
     pub notes: Vec<String>,
     /// The options of `cluster map` that give the same items.
@@ -64,10 +66,8 @@ impl Table {
             },
             first: view.sample.first().map(|item| item.get().to_owned()),
             name: name.to_owned(),
-            notes: (view.doubts.into_iter().take(MAX_DOUBTS))
-                .map(|it| it.message)
-                .chain(view.notes)
-                .collect(),
+            doubts: view.doubts.into_iter().take(MAX_DOUBTS).collect(),
+            notes: view.notes,
             options: vec![("input", name.to_owned())],
         }
     }

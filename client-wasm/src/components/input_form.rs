@@ -51,6 +51,11 @@ pub(crate) fn input_fields(store: Store, fields: Fields) -> Element {
                 .map_or_else(|| typed.upload_status.get(), |table| table.summary.clone()),
         )
     });
+    let doubts = move || {
+        let table = typed.table.get()?;
+        let notices = (table.doubts.iter()).map(|it| el("p.notice").text(it.message.clone()));
+        Some(notices.fold(el("div#doubts"), Element::child).view())
+    };
     let has_no_table = flag(move || typed.table.with(Option::is_none));
     el("div")
         .child(
@@ -74,7 +79,8 @@ pub(crate) fn input_fields(store: Store, fields: Fields) -> Element {
                 .set("role", "status")
                 .live_text(state),
         )
-        // The reason why a file was rejected comes before the options that it advises.
+        // A file's doubts, and the reason why it was rejected, come before the options that they advise.
+        .child(dynamic(doubts))
         .child(dynamic(move || {
             has_no_table.get().map(|_| fields.general_error())
         }))
@@ -173,8 +179,11 @@ fn reading_options(store: Store, fields: Fields) -> Element {
         .chain(choices)
         .fold(el("div.row"), Element::child);
     let was_rejected = Memo::new(move |before: Option<&bool>| {
-        (error.with(Option::is_some) && fields.typed.table.with(Option::is_none))
-            || before == Some(&true)
+        let is_rejected = match fields.typed.table.get() {
+            Some(table) => table.doubts.iter().any(|it| it.column.is_none()),
+            None => error.with(Option::is_some),
+        };
+        is_rejected || before == Some(&true)
     });
     let name = fields.typed.field(Field::FileName);
     let read_again = move || {

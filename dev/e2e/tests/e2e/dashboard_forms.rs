@@ -137,6 +137,15 @@ async fn file_is_read_again_with_each_option() -> Result<()> {
     page.fill("#sheet", "Q1").await?;
     page.click("#new-job").await?;
     shows(&page, "#file-error", "sheet").await?;
+
+    // A doubt that stops every program opens the options which it advises.
+    page.reload().await?;
+    shows(&page, "#reading", "reading options").await?;
+    let with_units = "part,width,mass\n,mm,kg\nrail,1,2\nbeam,3,4\n";
+    choose_file(&page, "b.csv", with_units).await?;
+    shows(&page, "#doubts", "header=1-2").await?;
+    page.wait_until("document.querySelector('#reading').open")
+        .await?;
     cluster.close().await
 }
 
