@@ -36,7 +36,10 @@ impl Sample {
         let aggregate = reducer.map_or_default(|it| it.aggregate(state));
         let pi = aggregate.derived.and_then(|it| it.pi_estimate);
         let pi = pi.map(|pi| ("piEstimate".to_owned(), pi));
-        let fields = aggregate.fields.into_iter();
+        let mut fields = aggregate.fields;
+        // The chart opens with the first field. Over plain numbers, `*` also adds up the runs' own, such as their times.
+        fields.sort_by_key(|it| it.name != "returnValue");
+        let fields = fields.into_iter();
         let fields = fields.map(|it| (it.name, it.nearest.unwrap_or(f64::NAN)));
         Self {
             completed,
