@@ -197,6 +197,13 @@ mod sweep {
     }
 }
 
+mod numpys_own_tests {
+    #[test]
+    fn have_the_same_outcomes_without_the_fronts() -> anyhow::Result<()> {
+        super::test_in_node("dev/e2e/python/own_tests.test.mjs")
+    }
+}
+
 fn test_in_node(file: &str) -> Result<()> {
     let mut node = Command::new("node");
     node.args(["--test", file]);

@@ -175,6 +175,7 @@ const LONG_SIDE_PATHS: &[&str] = &[
     "e2e::projects::recipes",
     "e2e::python_packages::builders",
     "e2e::python_packages::firefox",
+    "e2e::python_packages::numpys_own_tests",
     "e2e::python_packages::sweep",
     "e2e::restart::firefox",
     "e2e::restart::slow",
