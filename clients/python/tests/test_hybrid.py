@@ -105,6 +105,21 @@ def test_calls_run_both_locally_and_on_devices_and_each_prints_once(state, direc
     assert all(job.fields["requires"] == {"otherMachine": True} for job in state.jobs)
 
 
+def test_script_that_ends_while_a_collected_executor_closes_has_its_last_line(state, directory):
+    body = """
+        import gc, threading
+        from cluster_client import ClusterExecutor
+        from cluster_client._running._hybrid._run import HybridRun
+
+        is_closing, last_line = threading.Event(), HybridRun._last_line
+        HybridRun._last_line = lambda run: is_closing.set() or time.sleep(1) or last_line(run)
+        ClusterExecutor(hybrid=True, local_workers=1).submit(abs, -1).result()
+        while not is_closing.wait(0.1):
+            gc.collect()
+    """
+    assert sum(sides(run(directory, body)[1] or "no line")) == 1
+
+
 @pytest.mark.parametrize("problem", ["no devices", "rejected key", "no key", "unreachable"])
 def test_script_without_usable_devices_runs_locally_with_one_note_and_uploads_nothing(
     state, directory, monkeypatch, problem

@@ -73,6 +73,7 @@ class HybridRun:
         self.is_private = is_private(fields)
         self._owner_process_id = os.getpid()
         self._lock = threading.RLock()
+        self._closing_lock = threading.RLock()
         self._device_sides: dict[SharedQueue, DeviceSide] = {}
         self._functions: dict[object, Function] = {}
         self._calls_by_side = Counter[str]()
@@ -315,12 +316,18 @@ class HybridRun:
 
     def close(self) -> None:
         """Stops using devices, and prints how many calls ran locally and on devices. Open pools continue locally."""
+        if self._owner_process_id != os.getpid():
+            return
+        # The exit handler must wait for a daemon thread that is closing the run, which would otherwise end halfway.
+        with self._closing_lock:
+            if not self._is_closing:
+                self._close()
+        atexit.unregister(self.close)
+
+    def _close(self) -> None:
         with self._lock:
-            if self._is_closing or self._owner_process_id != os.getpid():
-                return
             self.count_bypassed()
             self._is_closing = True
-        atexit.unregister(self.close)
         self._wants_step.set()
         if self._began_at is not None:
             self.fleet.wait_until_known(_FIRST_ANSWER_SECONDS)
