@@ -11,6 +11,8 @@ const root = join(import.meta.dirname, '../../..');
 const pack = brotliDecompressSync(readFileSync(process.env.PYTHON_PACK ?? join(root, 'dist/python.pack')));
 const mirror = process.env.PYTHON_WHEELS ?? join(root, 'target/python-wheels');
 export const nativePython = join(mirror, '../python-client/bin/python');
+/** NumPy's loops for AVX-512 are no reference: with them, `power.reduce` and `arctan2.reduce` skip elements. */
+const nativeVariables = { ...process.env, NPY_DISABLE_CPU_FEATURES: 'X86_V4' };
 
 // Pyodide must not see that this is Node, and a channel of its scheduler would keep the process alive.
 for (const name of ['process', 'MessageChannel']) Reflect.deleteProperty(globalThis, name);
@@ -74,7 +76,8 @@ export const program = (name) => readFileSync(join(import.meta.dirname, name), '
  * @param {string[]} args
  */
 export function nativeResult(name, ...args) {
-  return JSON.parse(execFileSync(nativePython, [join(import.meta.dirname, name), ...args], { encoding: 'utf8', maxBuffer: Infinity }));
+  const output = execFileSync(nativePython, [join(import.meta.dirname, name), ...args], { env: nativeVariables, maxBuffer: Infinity });
+  return JSON.parse(output.toString());
 }
 
 /**
