@@ -25,11 +25,12 @@ pub(super) fn may_be_missing(text: &[u8]) -> bool {
     is_clearly_missing(text) || is_one_of(text, &MAYBE_MISSING)
 }
 
-/// Whether a cell stands in for a value: a sign such as `?`, a bound such as `<0.5`, or `#DIV/0!`.
+/// Whether a cell stands in for a value: a sign such as `?`, a bound such as `<0.5` or `<LOD`, or `#DIV/0!`.
 pub(super) fn is_mark(text: &[u8]) -> bool {
     let text = String::from_utf8_lossy(text.trim_ascii());
     let bound = text.strip_prefix(['<', '>', '≤', '≥']);
-    bound.is_some_and(|it| number::read(it.trim_start_matches(['=', ' ']).as_bytes()).is_some())
+    let bound = bound.map(|it| it.trim_start_matches(['=', ' ']).as_bytes());
+    bound.is_some_and(|it| number::read(it).is_some() || it.iter().all(u8::is_ascii_alphabetic))
         || text.chars().all(|it| "-–—?.*/_".contains(it))
         || text.starts_with('#') && text.ends_with(['!', '?'])
 }

@@ -117,10 +117,12 @@ fn confirm_statistics(found: &mut [Labelled]) {
 fn find(table: &mut dyn Source, header: u64) -> Result<Vec<Labelled>, DatasetError> {
     let mut found: Vec<Labelled> = Vec::new();
     let (mut sums, mut starts) = (Sums::default(), VecDeque::<Sums>::new());
-    // The figures of the last labelled row, which may also be the totals of the rows below it.
+    // The figures of the last total or mean, which may also be those of the rows below it and its further statistics.
     let mut last_figures = Vec::new();
     let look_below = |found: &mut [Labelled], sums: &Sums, start: Option<&Sums>, own: &[_]| {
-        if let Some((last, start)) = found.last_mut().zip(start) {
+        let mut latest = found.iter_mut().rev().take(MAX_CLOSING_ROWS);
+        let summary = latest.find(|it| it.label != Label::Statistic);
+        if let Some((last, start)) = summary.zip(start) {
             last.is_sure |= sums.explain(start, last.label, own);
         }
     };
@@ -187,7 +189,9 @@ fn find(table: &mut dyn Source, header: u64) -> Result<Vec<Labelled>, DatasetErr
             starts.pop_front();
         }
         starts.push_back(sums.clone());
-        last_figures = own;
+        if label != Label::Statistic {
+            last_figures = own;
+        }
         let line = row.line;
         found.push(Labelled {
             line,

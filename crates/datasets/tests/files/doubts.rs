@@ -83,6 +83,7 @@ fn marks_do_not_make_a_column_text_however_many_they_are() {
     for cells in [
         "10|n.a.|30|missing|?|5",
         "3|<0.5|<0.5|4|ND|2.5",
+        "2.2|<LOD|<LOD|<LOQ|<LOD",
         "7|absent|absent|absent|9",
         "7|krank|fehlt|krank|fehlt|9",
         &late,
@@ -303,6 +304,21 @@ fn last_rows_below_an_average_may_be_further_statistics() {
         let option = format!("totals={lines}");
         assert!(error.contains(&format!("{option} if it has")), "{error}");
         assert_eq!(values(&file, &[&option]), "10 20 5");
+    }
+}
+
+#[test]
+fn average_is_found_if_rounded_from_a_half_or_above_further_statistics() {
+    let items = "Mill,,10|Quay,,14|Hill,,11|Dock,,18";
+    for (rows, lines) in [
+        (format!("{items}|Average,,13.3"), "6"),
+        (format!("{items}|Average,,13.2|Min,,10|Max,,18"), "6,7,8"),
+        (format!("Average,,13.25|Min,,10|Max,,18|{items}"), "2,3,4"),
+    ] {
+        let file = sales(&rows);
+        assert!(read(&file, &[]).is_err(), "{rows}");
+        let option = format!("totals={lines}");
+        assert_eq!(values(&file, &[&option]), "10 14 11 18", "{rows}");
     }
 }
 

@@ -77,7 +77,9 @@ impl Sums {
                     Label::Mean if count > 1.0 => (sum / count, step / 2.0),
                     Label::Mean | Label::Statistic => return false,
                 };
-                (value - expected).abs() < rounding.max(value.abs() * 1e-9).min(value.abs() / 50.0)
+                // The margin also admits a figure that was rounded from exactly a half.
+                let margin = value.abs() * 1e-9;
+                (value - expected).abs() < rounding.min(value.abs() / 50.0) + margin
             })
         })
     }
