@@ -76,8 +76,12 @@ impl<'a> Loop<'a> {
         found.cached.is_none_or(is_copy).then_some(found)
     }
 
+    pub(crate) unsafe fn entry(&self) -> *mut Function {
+        self.ufunc.loops.add(self.position)
+    }
+
     pub(crate) unsafe fn function(&self) -> Function {
-        *self.ufunc.loops.add(self.position)
+        *self.entry()
     }
 
     /// The last argument of the function.
@@ -89,7 +93,7 @@ impl<'a> Loop<'a> {
     }
 
     unsafe fn replace(&self, function: Function, data: Function) {
-        *self.ufunc.loops.add(self.position) = function;
+        *self.entry() = function;
         if !self.ufunc.data.is_null() {
             *self.ufunc.data.add(self.position) = data;
         }

@@ -35,7 +35,8 @@ pub(super) enum Request {
 
 #[derive(Clone, Copy)]
 pub(super) struct Plan {
-    function: InnerLoop,
+    /// The ufunc's own entry for the inner loop, which `PyUFunc_ReplaceLoopBySignature` may change.
+    function: *const Function,
     data: Function,
     /// The kind of all inputs of the loop.
     pub(super) input: Kind,
@@ -105,7 +106,7 @@ impl Plan {
             && !found.function().is_null()
             && (CStr::from_ptr(method.name).to_bytes()).starts_with(PLAIN_METHOD);
         is_plain.then(|| Self {
-            function: transmute::<Function, InnerLoop>(found.function()),
+            function: found.entry(),
             data: found.data(),
             input,
             output,
@@ -119,7 +120,8 @@ impl Plan {
     /// Calls the inner loop. Only `work` of [`Self::fails`] may do that.
     #[inline(always)]
     pub(super) unsafe fn run(&self, places: &[*mut u8], sizes: &[usize], steps: &[isize]) {
-        (self.function)(places.as_ptr(), sizes.as_ptr(), steps.as_ptr(), self.data);
+        let function = transmute::<Function, InnerLoop>(*self.function);
+        function(places.as_ptr(), sizes.as_ptr(), steps.as_ptr(), self.data);
     }
 
     /// Calls `work`, and reports floating-point errors of the operation `name`. Returns whether an exception is set.
