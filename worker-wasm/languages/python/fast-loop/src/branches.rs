@@ -38,7 +38,6 @@ impl Machine {
     pub(crate) unsafe fn jump_backward(&mut self) -> Option<()> {
         self.check_no_event()?;
         self.warm_up(self.argument())?;
-        self.count_towards_pause()?;
         self.jump_backward_at_once(units::JUMP_BACKWARD)?;
         match self.opcode() {
             opcodes::FOR_ITER_LIST => self.then(

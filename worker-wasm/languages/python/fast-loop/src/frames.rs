@@ -232,7 +232,6 @@ impl Machine {
     pub(crate) unsafe fn resume(&mut self) -> Option<()> {
         require((*self.thread).eval_breaker == (*self.code()).instrumentation_version)?;
         self.warm_up(CALL_HEAT)?;
-        self.count_towards_pause()?;
         self.advance_and_borrow(1)
     }
 

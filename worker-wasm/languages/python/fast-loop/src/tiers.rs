@@ -45,14 +45,18 @@ impl Machine {
         (*self.frame).owner <= Frame::OWNED_BY_GENERATOR && is_hot(self.code())
     }
 
-    /// Adds to the heat of cold code. The loop leaves hot code to the driver.
+    /// Counts towards the next pause, and adds to the heat of cold code. The loop leaves hot code to the driver.
+    ///
+    /// An instruction that leaves adds no heat. The driver could otherwise make the code cold, and repeat it for ever.
     #[inline(always)]
     pub(crate) unsafe fn warm_up(&self, units: usize) -> Option<()> {
         let code = self.code();
-        if is_hot(code) {
-            return require(self.is_stepping);
+        let is_cold = !is_hot(code);
+        require(is_cold || self.is_stepping)?;
+        self.count_towards_pause()?;
+        if is_cold {
+            add_heat(code, units);
         }
-        add_heat(code, units);
         Some(())
     }
 
