@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use http_api::{ColumnType, DataFormat, DatasetView, Doubt};
+use http_api::{ColumnType, DataFormat, DatasetView};
 use serde_json::value::RawValue;
 
 use crate::format;
@@ -28,8 +28,10 @@ pub struct Table {
     pub rows: Vec<Vec<String>>,
     /// The first item as JSON; `None` if the dataset is empty.
     pub first: Option<String>,
-    /// The warnings for which a program may be refused.
-    pub doubts: Vec<Doubt>,
+    /// The warnings for which a program may be refused, one to a line.
+    pub doubts: String,
+    /// Whether one of the doubts stops every program.
+    pub is_refused: bool,
     /// The server's notes on how it parsed the file.
     pub notes: Vec<String>,
     /// The options of `cluster map` that give the same items.
@@ -44,6 +46,7 @@ impl Table {
             false => view.columns.iter().map(|it| it.name.as_str()).collect(),
         };
         let sample = view.sample.iter().take(MAX_ROWS);
+        let doubts = view.doubts.iter().take(MAX_DOUBTS);
         let columns = view.columns.iter().map(|column| {
             let kind = match column.kind {
                 ColumnType::Text => "text",
@@ -66,7 +69,8 @@ impl Table {
             },
             first: view.sample.first().map(|item| item.get().to_owned()),
             name: name.to_owned(),
-            doubts: view.doubts.into_iter().take(MAX_DOUBTS).collect(),
+            doubts: Vec::from_iter(doubts.map(|it| it.message.as_str())).join("\n"),
+            is_refused: view.doubts.iter().any(|it| it.column.is_none()),
             notes: view.notes,
             options: vec![("input", name.to_owned())],
         }

@@ -51,11 +51,7 @@ pub(crate) fn input_fields(store: Store, fields: Fields) -> Element {
                 .map_or_else(|| typed.upload_status.get(), |table| table.summary.clone()),
         )
     });
-    let doubts = move || {
-        let table = typed.table.get()?;
-        let notices = (table.doubts.iter()).map(|it| el("p.notice").text(it.message.clone()));
-        Some(notices.fold(el("div#doubts"), Element::child).view())
-    };
+    let doubts = text(move || Some(typed.table.get()?.doubts.clone()));
     let has_no_table = flag(move || typed.table.with(Option::is_none));
     el("div")
         .child(
@@ -80,7 +76,7 @@ pub(crate) fn input_fields(store: Store, fields: Fields) -> Element {
                 .live_text(state),
         )
         // A file's doubts, and the reason why it was rejected, come before the options that they advise.
-        .child(dynamic(doubts))
+        .child(el("p#doubts.notice").live_text(doubts))
         .child(dynamic(move || {
             has_no_table.get().map(|_| fields.general_error())
         }))
@@ -180,7 +176,7 @@ fn reading_options(store: Store, fields: Fields) -> Element {
         .fold(el("div.row"), Element::child);
     let was_rejected = Memo::new(move |before: Option<&bool>| {
         let is_rejected = match fields.typed.table.get() {
-            Some(table) => table.doubts.iter().any(|it| it.column.is_none()),
+            Some(table) => table.is_refused,
             None => error.with(Option::is_some),
         };
         is_rejected || before == Some(&true)
