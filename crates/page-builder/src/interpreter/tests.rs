@@ -209,6 +209,18 @@ fn cpythons_own_tests_have_the_same_outcomes() -> Result<()> {
     let expected = outcomes("guarded.wasm", "")?;
     let passed = expected.iter().filter(|it| it.starts_with("passed "));
     assert!(passed.count() > expected.len() / 2);
+    // These need the collector of `generations.rs`, and fail with that of Pyodide's CPython.
+    let needs_generations = [
+        "test_collect_generations",
+        "test_bug1055820c",
+        "test_bug1055820d",
+    ];
+    let expected = Vec::from_iter(expected.into_iter().map(|line| {
+        match needs_generations.iter().any(|it| line.ends_with(it)) {
+            true => line.replacen("failed", "passed", 1),
+            false => line,
+        }
+    }));
     assert_eq!(expected, outcomes("interpreter.wasm", "")?);
     // Compiled code does not advance the counters with which CPython specialises its instructions.
     let comparable = |mut lines: Vec<String>| {
