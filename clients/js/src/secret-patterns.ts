@@ -44,12 +44,7 @@ export default {
     }
   ],
   "values": {
-    "any": [
-      "^[^ ]+$",
-      "^[a-z]+(?: [a-z]+){3,}$",
-      "^[^ ]*[0-9][^ ]*(?: [^ ]+)+$",
-      "^(?:[^ ]+ ){1,2}[^ ]*[0-9][^ ]*$"
-    ],
+    "any": ["."],
     "mixed": [
       "^[^ ]*(?:[A-Za-z][^ ]*[0-9]|[0-9][^ ]*[A-Za-z])[^ ]*$"
     ],
@@ -66,7 +61,8 @@ export default {
     "^[a-z_. ]*[_. ](?:pass|secret|token|key|pwd)[a-z_. ]*$|^(?:pass|secret|token|key)[a-z]*[_. ][a-z_. ]*$",
     "^(?:string|number|boolean|object|unknown|undefined|optional|required|hidden|default|disabled|enabled|prompt)$",
     "^[a-z]+://|^0x[0-9a-f]{40}$|\\.(?:txt|json|ya?ml|pem|key|env)$",
-    "^[^\\x00-\\x7f][^0-9]*$"
+    "^[^\\x00-\\x7f][^0-9]*$",
+    "^[^0-9]*(?:[a-z][.;:?] | \\| )[^0-9]*$|^[^0-9]* [^0-9]*[.:?]$"
   ],
   "identifiers": [
     "^[A-Za-z]*[a-z](?:Pass|Secret|Token|Key|Pwd|Str)[A-Za-z]*$|^(?:[Pp]assword|[Ss]ecret|[Tt]oken)[A-Z][a-z][A-Za-z]*$"
@@ -92,7 +88,7 @@ export default {
     "line": "([^\\s\"'][^\\s]*) *(?: [#;][^\\n]*)?(?:\\n|$)",
     "rest": "([^\\s\"'][^\\n\"']*?) *(?: [#;][^\\n]*)?(?:\\n|$)",
     "entry": "([^\\s\"',{}\\[\\]]+) *[,}]",
-    "word": "([^\\s\"'&;,`\\x00-\\x1f\\x7f-\\xff]+)",
+    "word": "([^\\s\"'&;,`\\x00-\\x1f\\x7f-\\xff]{6,})",
     "element": "([^<\\n]+)</"
   },
   "forms": [
