@@ -71,7 +71,7 @@ export const checkedRequest = async (key, path, init = {}, kind = path.startsWit
  */
 export const errorOf = (status, { error, hint }) => {
   if (status === 401) return new ApiError(401, hint ?? 'This key is not accepted.');
-  if (status === 404 && hint) return new ApiError(404, `${error} ${hint}`);
+  if (hint) return new ApiError(status, `${error} ${hint}`);
   return new ApiError(status, error ?? `The server responded with status ${status}.`);
 };
 

@@ -2,7 +2,6 @@
 
 use std::cell::Cell;
 
-use http_api::size_remedy;
 use js_sys::{Date, Error, Object, Reflect};
 use serde::de::DeserializeOwned;
 use shared::time::UnixMillis;
@@ -11,7 +10,6 @@ use wasm_bindgen::{JsCast, JsValue};
 use wasm_bindgen_futures::JsFuture;
 use web_sys::{AbortSignal, Blob, RequestInit, Response};
 
-use crate::format::capitalized;
 use crate::lazy::try_lazy;
 use crate::state::Key;
 
@@ -40,11 +38,7 @@ pub(crate) enum CallError {
 impl CallError {
     pub(crate) fn message(self) -> String {
         match self {
-            Self::Unauthorized(text) => text,
-            Self::Rejected { text, .. } => match size_remedy(&text) {
-                Some(remedy) => format!("{text} {}.", capitalized(remedy)),
-                None => text,
-            },
+            Self::Unauthorized(text) | Self::Rejected { text, .. } => text,
             Self::Unreachable => "The server cannot be reached.".to_owned(),
             Self::InvalidResponse => {
                 "The server's response is invalid. Reload the page.".to_owned()

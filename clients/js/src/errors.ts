@@ -112,15 +112,3 @@ function adviceOn({ type, message }: ItemError): string {
   }
   return `. Functions are sent without their closure: name what they use, like { uses: { ${missing} } }`;
 }
-
-/** Adds the setting to those messages of the server that name a size without one. */
-export function withSetting(message: string): string {
-  const remedy = REMEDIES.get(/^(\w+) exceeds max size \(/.exec(message)?.[1] ?? '');
-  return remedy === undefined ? message : `${message} ${remedy}`;
-}
-
-const REMEDIES = new Map([
-  ['code', "Shorten it, or raise the server's CUSTOM_JOB_MAX_CODE_BYTES"],
-  ['args', "Pass large data as files, or raise the server's CUSTOM_JOB_MAX_ARGS_BYTES"],
-  ['Body', "The server's UPLOAD_MAX_BYTES limits a file, and its REQUEST_BODY_LIMIT a job's code and args"],
-]);

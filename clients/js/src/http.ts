@@ -5,7 +5,7 @@
  */
 
 import type { Fetch } from './agent-fetch.ts';
-import { ClusterError, withSetting } from './errors.ts';
+import { ClusterError } from './errors.ts';
 import { quoteLongIntegers } from './integers.ts';
 import { WaitNotices } from './notices.ts';
 import { OTHER_CERTIFICATE, splitFingerprint } from './pinning.ts';
@@ -56,6 +56,8 @@ export interface ServerConfig {
 /** The JSON body of an error response. */
 export interface Refusal {
   readonly error: string;
+  /** The server's advice. */
+  readonly hint?: string;
   /** The hashes of files that the server lacks. */
   readonly missing?: readonly string[];
 }
@@ -66,8 +68,8 @@ export class RefusedError extends ClusterError {
   readonly retryAfterMs: number | undefined;
 
   constructor(refusal: Refusal, status: number, retryAfterMs: number | undefined) {
-    const advice = status === 401 ? ' Set CLIENT_API_KEY to a key of this server, or pass it as { key }.' : '';
-    super(withSetting(refusal.error) + advice, { status });
+    const advice = status === 401 ? 'Set CLIENT_API_KEY to a key of this server, or pass it as { key }.' : refusal.hint;
+    super(advice === undefined ? refusal.error : `${refusal.error} ${advice}`, { status });
     this.refusal = refusal;
     this.retryAfterMs = retryAfterMs;
   }

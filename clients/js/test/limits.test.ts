@@ -41,7 +41,7 @@ void test('nothing is sent to a server of another API revision', async (t) => {
 
 void test('a rejected size names its setting', async (t) => {
   const server = await mock(t, (_, response) => {
-    json(response, { error: 'args exceeds max size (1024 bytes).' }, 400);
+    json(response, { error: 'args exceeds max size (1024 bytes).', hint: 'Raise CUSTOM_JOB_MAX_ARGS_BYTES.' }, 400);
   });
   await assert.rejects(new Cluster(server.address, { key: 'key' }).run('return 1'), /\(1024 bytes\)\. .* CUSTOM_JOB_MAX_ARGS_BYTES/);
 });

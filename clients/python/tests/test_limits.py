@@ -38,5 +38,5 @@ def test_oversized_file_of_an_executor_is_not_hashed(state, sparse, monkeypatch)
 
 
 def test_rejected_size_names_its_setting():
-    error = error_of("", 400, b'{"error": "code exceeds max size (1024 bytes)."}')
+    error = error_of("", 400, b'{"error": "code exceeds max size (1024 bytes).", "hint": "CUSTOM_JOB_MAX_CODE_BYTES"}')
     assert "CUSTOM_JOB_MAX_CODE_BYTES" in str(error)

@@ -128,7 +128,7 @@ pub use time::{IsoTime, NotIsoTime};
 pub use timeline::{
     Loss, LossCause, Span, SpanKind, Timeline, TimelineDevice, Verdict, device_label,
 };
-pub use upload_limits::{UploadLimits, size_remedy};
+pub use upload_limits::UploadLimits;
 pub use verdict::{
     JobMisses, JobVerdict, PathBase, PathQuestion, Questions, VerdictState, is_machine_variable,
     matches_name,

@@ -62,24 +62,9 @@ fn check(bytes: u64, most: u64, limit: &str, remedy: &str) -> Result<(), String>
     }
 }
 
-/// Returns the remedy for a rejected submission. These messages of the server name no setting, and programs compare them.
-pub fn size_remedy(message: &str) -> Option<&'static str> {
-    match message.split_once(" exceeds max size (")?.0 {
-        "code" => Some("shorten it, or raise the server's CUSTOM_JOB_MAX_CODE_BYTES"),
-        "args" => {
-            Some("pass large data as a file, or raise the server's CUSTOM_JOB_MAX_ARGS_BYTES")
-        }
-        "Body" => Some(
-            "the server's REQUEST_BODY_LIMIT limits a job's code and args, and its UPLOAD_MAX_BYTES a file",
-        ),
-        _ => None,
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::validation::JobRequestError;
 
     #[test]
     fn only_sizes_above_a_limit_are_refused() {
@@ -99,15 +84,5 @@ mod tests {
         assert_eq!(limits.check_table(u64::MAX, false), Ok(()));
         assert_eq!(limits.check_table(MAX_WORKBOOK_BYTES, true), Ok(()));
         assert!(limits.check_table(MAX_WORKBOOK_BYTES + 1, true).is_err());
-    }
-
-    #[test]
-    fn rejected_sizes_get_their_setting() {
-        for (error, setting) in [
-            (JobRequestError::CodeTooLong { max: 9 }, "MAX_CODE_BYTES"),
-            (JobRequestError::ArgsTooLong { max: 9 }, "MAX_ARGS_BYTES"),
-        ] {
-            assert!(size_remedy(&error.to_string()).unwrap().ends_with(setting));
-        }
     }
 }

@@ -185,6 +185,7 @@ impl Client {
         check_server_revision(&config).map_err(|text| CallError::Rejected {
             status: StatusCode::BAD_REQUEST,
             text,
+            hint: None,
             kind: None,
             retry_after: None,
         })?;
@@ -604,10 +605,8 @@ impl Client {
         match error_text(body).filter(|_| !status.is_success()) {
             Some(text) => CallError::Rejected {
                 status,
-                text: match error_hint(body).filter(|_| status == StatusCode::NOT_FOUND) {
-                    Some(hint) => format!("{text} {hint}"),
-                    None => text,
-                },
+                text,
+                hint: error_hint(body).filter(|_| status != StatusCode::UNAUTHORIZED),
                 kind: error_kind(body),
                 retry_after,
             },

@@ -11,7 +11,7 @@ use crate::host::Host;
 use crate::proxy::Proxy;
 use crate::rejected_certificate::RejectedCertificate;
 
-/// The server's error message for an unknown route.
+/// The error of an unknown route. The original API fixes this text, and has no problem types.
 const NO_ROUTE: &str = "Not found.";
 
 /// A request that got no complete response.
@@ -96,11 +96,13 @@ impl Error for Unreachable {
 #[derive(Debug, thiserror::Error)]
 pub enum CallError {
     /// The server responded with a JSON error.
-    #[error("{text}")]
+    #[error("{text}{}", hint.as_ref().map_or_default(|it| format!(" {it}")))]
     Rejected {
         status: StatusCode,
-        /// The server's error message. That of a 404 is followed by the server's hint about expiry, if it gave one.
+        /// The server's error message.
         text: String,
+        /// The server's advice. That about a rejected key is left out, because the caller knows where its key came from.
+        hint: Option<String>,
         /// The problem's type, if it is one on which clients act.
         kind: Option<ProblemKind>,
         /// The delay in `Retry-After`.

@@ -330,7 +330,7 @@ impl ApiError {
                 StatusCode::NOT_FOUND,
                 "urn:cluster:problem:unknown-worker",
                 "Unknown worker",
-                format!("Worker {worker} not found, so nothing was changed. `cluster workers --all` lists the workers."),
+                format!("Worker {worker} not found, so nothing was changed."),
             ),
             Self::MethodNotAllowed => (
                 StatusCode::METHOD_NOT_ALLOWED,
@@ -443,12 +443,13 @@ impl ApiError {
 
 impl IntoResponse for ApiError {
     fn into_response(self) -> Response {
-        let hint = if let Self::MistypedKey(slip) = &self {
-            Some(format!("Invalid key: {slip}"))
-        } else if self == Self::NOT_SHARDED {
-            Some("A single run cannot be paused. Let it finish, or cancel it and submit it again later.".into())
-        } else {
-            None
+        let hint = match &self {
+            Self::MistypedKey(slip) => Some(format!("Invalid key: {slip}")),
+            Self::Job(error) => error.hint().map(String::from),
+            Self::Program(error) => error.hint().map(String::from),
+            Self::BodyTooLarge { .. } => Some("The server's UPLOAD_MAX_BYTES limits a file, and its REQUEST_BODY_LIMIT a job's code and args.".into()),
+            _ if self == Self::NOT_SHARDED => Some("A single run cannot be paused. Let it finish, or cancel it and submit it again later.".into()),
+            _ => None,
         };
         self.respond(hint)
     }

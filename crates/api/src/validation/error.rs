@@ -58,3 +58,18 @@ pub enum JobRequestError {
     #[error(transparent)]
     Access(#[from] AccessError),
 }
+
+impl JobRequestError {
+    /// Returns the remedy for an error whose own text the original API has fixed.
+    pub const fn hint(&self) -> Option<&'static str> {
+        match self {
+            Self::CodeTooLong { .. } => {
+                Some("Shorten it, or raise the server's CUSTOM_JOB_MAX_CODE_BYTES.")
+            }
+            Self::ArgsTooLong { .. } => {
+                Some("Pass large data as a file, or raise the server's CUSTOM_JOB_MAX_ARGS_BYTES.")
+            }
+            _ => None,
+        }
+    }
+}

@@ -177,6 +177,16 @@ pub enum ProgramRequestError {
     OnShardError,
 }
 
+impl ProgramRequestError {
+    /// See [`JobRequestError::hint`].
+    pub const fn hint(&self) -> Option<&'static str> {
+        match self {
+            Self::Job(error) => error.hint(),
+            _ => None,
+        }
+    }
+}
+
 /// A package for a Python program.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Package {

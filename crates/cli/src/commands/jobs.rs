@@ -204,17 +204,17 @@ pub(super) fn control(mut args: ControlArgs, action: JobAction) -> Result<(), Fa
 
 /// Appends an explanation to the API's error codes.
 fn explained(error: CallError, job: &str) -> Failure {
-    let meaning = match &error {
-        CallError::Rejected { text, .. } => match text.as_str() {
-            "terminal" => "the job has ended already".to_owned(),
-            "job_not_found" => format!("the server knows no job {job}"),
-            "not_sharded" => format!(
-                "a single run cannot be paused. Let it finish, or end it with `cluster cancel {job}` and submit it \
-                 again later. Jobs with --units, and those of `cluster map`, can be paused"
-            ),
-            _ => return error.into(),
-        },
-        CallError::InvalidResponse { .. } | CallError::Unreachable(_) => return error.into(),
+    let CallError::Rejected { text: code, .. } = &error else {
+        return error.into();
     };
-    Failure::message(format!("{error}: {meaning}"))
+    let meaning = match code.as_str() {
+        "terminal" => "the job has ended already".to_owned(),
+        "job_not_found" => format!("the server knows no job {job}"),
+        "not_sharded" => format!(
+            "a single run cannot be paused. Let it finish, or end it with `cluster cancel {job}` and submit it \
+             again later. Jobs with --units, and those of `cluster map`, can be paused"
+        ),
+        _ => return error.into(),
+    };
+    Failure::message(format!("{code}: {meaning}"))
 }

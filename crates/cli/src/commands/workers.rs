@@ -202,15 +202,12 @@ pub(super) fn control(args: &WorkerArgs, action: WorkerAction) -> Result<(), Fai
 }
 
 fn explained(error: CallError) -> Failure {
-    let hint = match &error {
-        CallError::Rejected { text, .. } if text == "Worker not found." => {
-            " `cluster workers --all` lists them"
+    match &error {
+        CallError::Rejected { status, .. } if *status == 404 && !error.is_wrong_base_path() => {
+            Failure::message(format!("{error} `cluster workers --all` lists them"))
         }
         CallError::Rejected { .. }
         | CallError::InvalidResponse { .. }
-        | CallError::Unreachable(_) => {
-            return error.into();
-        }
-    };
-    Failure::message(format!("{error}{hint}"))
+        | CallError::Unreachable(_) => error.into(),
+    }
 }

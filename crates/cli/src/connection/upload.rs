@@ -4,7 +4,6 @@ use std::fs::File;
 use std::io;
 use std::path::Path;
 
-use http_api::size_remedy;
 use sdk::{CallError, Client, FileDigest, PIECE_BYTES};
 use shared::ids::Digest32;
 
@@ -65,12 +64,6 @@ impl<'s> Uploader<'s> {
                         ),
                     }))
                 }
-                // Packs, library files and fetched wheels are not known when the other files are checked.
-                Err(CallError::Rejected { text, .. }) if size_remedy(&text).is_some() => {
-                    Ok(Err(FileError {
-                        reason: format!("{text} The server's UPLOAD_MAX_BYTES sets that limit"),
-                    }))
-                }
                 Err(error) => rejection(error).map(Err),
             },
         })
@@ -109,9 +102,9 @@ impl From<io::Error> for FileError {
 /// Picks out the errors that mean a file is malformed or too large, and passes on the others.
 pub(crate) fn rejection(error: CallError) -> Result<FileError, CallError> {
     match &error {
-        CallError::Rejected { status, text, .. } if matches!(status.as_u16(), 400 | 413) => {
+        CallError::Rejected { status, .. } if matches!(status.as_u16(), 400 | 413) => {
             Ok(FileError {
-                reason: output::one_line(text),
+                reason: output::one_line(&error.to_string()),
             })
         }
         CallError::InvalidResponse { status, .. } if *status == 413 => Ok(FileError {

@@ -1,6 +1,6 @@
 //! The error type of all commands.
 
-use http_api::{ProblemKind, size_remedy};
+use http_api::ProblemKind;
 use sdk::{CallError, HostError};
 
 use crate::terminal::output;
@@ -65,7 +65,7 @@ impl Failure {
     }
 }
 
-/// Keeps the server's message unchanged for scripts, and adds a hint only on a terminal.
+/// Keeps the server's message unchanged for scripts, and adds the command's own advice only on a terminal.
 impl From<CallError> for Failure {
     fn from(error: CallError) -> Self {
         let text = output::one_line(&error.to_string());
@@ -86,14 +86,11 @@ impl From<CallError> for Failure {
                 ..
             } => Self::Message(output::sanitized(&text).to_string()),
             CallError::Unreachable(_) => Self::WithReason(Reason::Unreachable, text),
-            CallError::Rejected { status, .. } if status == 404 && text == "Not found." => {
+            CallError::Rejected { .. } if error.is_wrong_base_path() => {
                 let hint = "the server has nothing at this address; `cluster doctor` with the same --host shows why";
                 Self::Message(text + &output::hint(hint))
             }
-            CallError::Rejected { .. } | CallError::InvalidResponse { .. } => {
-                let hint = size_remedy(&text).map(output::hint);
-                Self::Message(text + &hint.unwrap_or_default())
-            }
+            CallError::Rejected { .. } | CallError::InvalidResponse { .. } => Self::Message(text),
         }
     }
 }

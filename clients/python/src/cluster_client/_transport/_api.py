@@ -264,14 +264,6 @@ def is_quota_full(error: Exception) -> bool:
     return isinstance(error, Refused) and error.status == 507 and error.retry_after is not None
 
 
-#: The server's messages about these sizes name no setting.
-SIZE_REMEDIES = {
-    "code": "Shorten it, or raise the server's CUSTOM_JOB_MAX_CODE_BYTES",
-    "args": "Pass large data as files, or raise the server's CUSTOM_JOB_MAX_ARGS_BYTES",
-    "Body": "The server's UPLOAD_MAX_BYTES limits a file, and its REQUEST_BODY_LIMIT a job's code and args",
-}
-
-
 def error_of(url: str, status: int, content: bytes) -> Refused:
     """Builds the exception for an error response."""
     try:
@@ -281,8 +273,8 @@ def error_of(url: str, status: int, content: bytes) -> Refused:
         return _not_a_cluster_error(url, status)
     if status == 401:
         return KeyRefused(f"{url} does not accept the key: {text}", status, body)
-    if remedy := SIZE_REMEDIES.get(text.partition(" exceeds max size (")[0]):
-        text = f"{text} {remedy}"
+    if hint := body.get("hint"):
+        text = f"{text} {hint}"
     return KeyRefused(text, status, body) if status == 403 else Refused(text, status, body)
 
 

@@ -20,7 +20,7 @@ from urllib.parse import urlencode
 from .._errors import ClusterError, Refused
 from .._support._task import Blob
 from .._support._values import check_items, to_json
-from ._api import SIZE_REMEDIES, ApiClient
+from ._api import ApiClient
 from ._resumable import put
 from ._secret_scanner import Finding, Scanner, is_configuration
 from ._secrets import Scan, Secrets
@@ -140,7 +140,8 @@ class Uploads:
         # The server measures its own form of the JSON, in which a number may be shorter, as 1e-7 is.
         text = json.dumps(args, ensure_ascii=False, separators=(",", ":")).replace("e-0", "e-").replace("e+", "e")
         if (size := len(text.encode())) > (limit := self._api.limits["maxArgsBytes"]):
-            raise Refused(f"args has {size:,} bytes, and the limit is {limit:,}. {SIZE_REMEDIES['args']}", 400)
+            problem = f"args has {size:,} bytes, and the limit is {limit:,}"
+            raise Refused(f"{problem}. Pass large data as files, or raise the server's CUSTOM_JOB_MAX_ARGS_BYTES", 400)
 
     def submit(
         self,

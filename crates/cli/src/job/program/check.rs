@@ -1,7 +1,7 @@
 //! The checks of a submission that are made before anything is uploaded or tried.
 
 use http_api::validation::{JobLimits, ProgramRequest};
-use http_api::{RunRequest, UploadLimits, size_remedy};
+use http_api::{RunRequest, UploadLimits};
 use indicatif::HumanCount;
 use shared::language::Language;
 use shared::limits::MAX_PROGRAM_BYTES;
@@ -76,8 +76,8 @@ impl Program {
         let checked = ProgramRequest::read(&body, &limits);
         checked.map(drop).map_err(|error| {
             let text = output::one_line(&error.to_string());
-            Failure::message(match size_remedy(&text) {
-                Some(remedy) => format!("{text}\nNote: {remedy}"),
+            Failure::message(match error.hint() {
+                Some(hint) => format!("{text} {hint}"),
                 None => text,
             })
         })

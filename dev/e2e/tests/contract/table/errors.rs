@@ -92,7 +92,7 @@ pub(crate) fn stage() -> Stage {
             "3",
             "a body over it is not",
             raw(&vec![b' '; limit + 1]),
-            Expect::error(413, &too_large),
+            Expect::error(413, &too_large).hint("<like .*REQUEST_BODY_LIMIT.*>"),
         ),
         row(
             "3",

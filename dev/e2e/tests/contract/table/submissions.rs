@@ -439,7 +439,15 @@ fn rejections() -> Vec<Row> {
     .into_iter()
     .map(|(body, text)| {
         let shown: String = body.to_string().chars().take(80).collect();
-        row("5", &shown, post(RUN, &body), Expect::error(400, text))
+        let expect = Expect::error(400, text);
+        let expect = match text.split_once(" exceeds max size") {
+            Some((field, _)) => expect.hint(&format!(
+                "<like .*CUSTOM_JOB_MAX_{}_BYTES\\.>",
+                field.to_uppercase()
+            )),
+            None => expect,
+        };
+        row("5", &shown, post(RUN, &body), expect)
     })
     .collect()
 }
