@@ -91,6 +91,10 @@ class CannotTravel(ClusterError, TypeError):
     """A function, a value that it uses, an argument or a result cannot be sent to or from a device."""
 
 
+class ResultCannotTravel(CannotTravel):
+    """A result cannot be sent from a device."""
+
+
 class JobFailed(ClusterError):
     """A job ended without a result, with an aggregate that lacks failed shards, or with a result in doubt."""
 

@@ -16,7 +16,7 @@ from functools import partial
 from multiprocessing import pool as standard
 from typing import Any, TypeVar
 
-from .._errors import CannotTravel, ClusterError, RemoteTraceback, note_position
+from .._errors import CannotTravel, ClusterError, RemoteTraceback, ResultCannotTravel, note_position
 from .._packing._results._refusals import CALLBACK_THREAD
 from .._support._task import Outcome
 from .._support._waiting import wait_for
@@ -314,7 +314,7 @@ def _alone(item: object) -> tuple[Any, ...]:
     return (item,)
 
 
-class _ResultCannotTravel(CannotTravel, standard.MaybeEncodingError):  # type: ignore[name-defined, misc]
+class _EncodingError(CannotTravel, standard.MaybeEncodingError):  # type: ignore[name-defined, misc]
     """An error that is both `ClusterExecutor`'s `CannotTravel` and a standard pool's `MaybeEncodingError`."""
 
     def __init__(self, text: str) -> None:
@@ -326,8 +326,8 @@ class _ResultCannotTravel(CannotTravel, standard.MaybeEncodingError):  # type: i
 
 
 def _as_standard(error: Any) -> Any:
-    if type(error) is CannotTravel and str(error).startswith("The result of"):
-        return _ResultCannotTravel(str(error))
+    if type(error) is ResultCannotTravel:
+        return _EncodingError(str(error))
     if isinstance(cause := vars(BaseException)["__cause__"].__get__(error), RemoteTraceback):
         BaseException.__setattr__(error, "__cause__", standard.RemoteTraceback(str(cause)))  # type: ignore[attr-defined]
     return error

@@ -12,7 +12,7 @@ from ..._codec import _decoder
 from ..._codec._exceptions import built, has_own_text, printable
 from ..._codec._registry import Policy
 from ..._codec._stand_ins import class_of, stand_in
-from ..._errors import CannotTravel, ClusterError, advice, raised, reported, with_traceback
+from ..._errors import ClusterError, ResultCannotTravel, advice, raised, reported, with_traceback
 from ..._support._display import Piece
 from ..._support._forking import no_fork
 from ..._support._task import MISSING_FILE, Outcome, Postponed
@@ -148,7 +148,7 @@ def _failure(failure: object, source_paths: Mapping[str, str], name: str) -> Exc
             return Postponed()
         case ("result" | "unpicklable" as stage, None, str(problem)):
             trusting = ', or use devices that you trust, with group= and results="pickle"' if stage == "result" else ""
-            return CannotTravel(
+            return ResultCannotTravel(
                 f"The result of {name} cannot come back from a device: {printable(problem)}. "
                 f"You can return plain data, arrays, frames or instances of your own classes{trusting}"
             )

@@ -9,7 +9,7 @@ from typing import Any
 
 from ..._codec import _decoder
 from ..._codec._exceptions import printable
-from ..._errors import CannotTravel, ClusterError
+from ..._errors import ClusterError, ResultCannotTravel
 from .._packages._remedy import versions_remedy
 
 
@@ -33,12 +33,12 @@ def outcome(packed: object, name: str, sent: Sequence[object]) -> tuple[Any, Exc
             return _decoder.loads(content), None
         case ("unpicklable", bytes(problem)):
             text = printable(problem[:500].decode(errors="replace"))
-            return None, CannotTravel(f"The result of {name} cannot be pickled on the device: {text}")
+            return None, ResultCannotTravel(f"The result of {name} cannot be pickled on the device: {text}")
         case ("pickle", bytes(content)):
             try:
                 return _Unpickler(content, sent).load(), None
             except Exception as error:
-                failure = CannotTravel(
+                failure = ResultCannotTravel(
                     f"The result of {name} cannot be unpickled on this machine: {error!r}. {versions_remedy()}"
                 )
                 failure.__cause__ = error
