@@ -650,11 +650,11 @@ def run_overrunning(directory, kind, statement, *options, rounds=None):
     body = f"""
         from cluster_client._running._hybrid._device_side import DeviceSide
         overruns, requeue = [], DeviceSide._requeue_unstarted
-        DeviceSide._requeue_unstarted = lambda side, it, ended: overruns.append(it) or requeue(side, it, ended)
+        DeviceSide._requeue_unstarted = lambda side, it, ended: overruns.append((side, it)) or requeue(side, it, ended)
         with {pool} as pool:
             for count in range(1, 30):
                 assert list({loop}) == list(range(60))
-                has_overrun = any(it.tentative and it.task.attempt is None for it in overruns)
+                has_overrun = any(it.tentative and it.task not in side._queue.attempts for side, it in overruns)
                 if count == {rounds} or (has_overrun and not {rounds}):
                     break
             else:

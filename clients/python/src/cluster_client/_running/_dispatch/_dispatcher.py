@@ -81,6 +81,8 @@ class Dispatcher:
         self._queue: deque[Attempt] = deque()
         #: All attempts that are not done, with their jobs once they have one.
         self._open: dict[Attempt, AcceptedJob | None] = {}
+        #: The attempt that will end each task. Tentative ones end none.
+        self._attempts: dict[Task, Attempt] = {}
         self._in_flight = self._idle = 0
         self._is_sending = self._is_cancelling = self._waits_for_quota = False
         self._jobs: dict[str, AcceptedJob] = {}
@@ -146,7 +148,7 @@ class Dispatcher:
                 # interrupts these lines, `abandon` can then still cancel the attempt and clean up after it.
                 attempt.add_done_callback(self._settled)
                 if not attempt.is_tentative:
-                    attempt.task.attempt = attempt
+                    self._attempts[attempt.task] = attempt
                     attempt.task.move(State.DEVICE_ONLY)
                 self._open[attempt] = None
                 (local if attempt.request and attempt.request.is_local else self._queue).append(attempt)
@@ -158,7 +160,7 @@ class Dispatcher:
 
     def withdraw(self, task: Task) -> None:
         with self._lock:
-            attempt = task.attempt
+            attempt = self._attempts.get(task)
             is_local = task.state is State.LOCAL
         if attempt:
             attempt.cancel()
@@ -244,9 +246,9 @@ class Dispatcher:
     def _take_task(self, attempt: Attempt) -> Task | None:
         """Separates a task from the attempt that would end it, under the lock. Returns None if that has happened."""
         task = attempt.task
-        if attempt.is_tentative or task.attempt is not attempt:
+        if self._attempts.get(task) is not attempt:
             return None
-        task.attempt = None
+        del self._attempts[task]
         return task
 
     def _leave(self, job: AcceptedJob, attempt: Attempt) -> None:

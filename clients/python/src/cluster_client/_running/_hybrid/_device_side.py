@@ -130,7 +130,7 @@ class DeviceSide:
                 if self._compares_results and not attempt.function.compared and forecast.remote.is_full:
                     break
                 for task in batch:
-                    task.attempt = attempt
+                    queue.attempts[task] = attempt
                     queue.move(task, State.OFFERED)
                 forecast.remote.add(attempt, now)
                 offers.append(attempt)
@@ -211,7 +211,7 @@ class DeviceSide:
                 attempt = Attempt([queue.for_devices.pop(0)])
                 if attempt.task.state is State.DONE:
                     continue
-                attempt.task.attempt = attempt
+                queue.attempts[attempt.task] = attempt
                 queue.forecast.remote.add(attempt, self._host.now())
             self._pack_and_start(attempt)
 
@@ -398,7 +398,7 @@ class DeviceSide:
         self._queue.release(unstarted)
         last, outcomes = finished[-1]
         # A function that is banned, as for its state, runs the whole task again locally.
-        if len(outcomes) < last.calls and last.attempt is attempt and not attempt.function.is_banned:
+        if len(outcomes) < last.calls and self._queue.attempts.get(last) is attempt and not attempt.function.is_banned:
             self._queue.split(last, len(outcomes))
         attempt.shorten(len(finished))
         attempt.calls = sum(len(own) for _, own in finished)
@@ -470,7 +470,7 @@ class DeviceSide:
             if sample:
                 sample.is_inconclusive = True
             elif not task.pickling_error:
-                for each in (it for it in reversed(attempt.tasks) if it.attempt is attempt):
+                for each in (it for it in reversed(attempt.tasks) if queue.attempts.get(it) is attempt):
                     queue.move(each, State.QUEUED)
             has_succeeded_here = sample is not None and sample.local is not None
             function = task.function
@@ -492,7 +492,7 @@ class DeviceSide:
         queue.wake_pool()
 
     def _is_wanted(self, attempt: Attempt) -> bool:
-        return attempt.task.attempt is attempt
+        return self._queue.attempts.get(attempt.task) is attempt
 
 
 def _reason_of(cause: BaseException | str | None) -> str | None:

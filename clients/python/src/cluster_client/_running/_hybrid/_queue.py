@@ -98,6 +98,8 @@ class SharedQueue:
         #: The `QUEUED` tasks by their position, and the batches of the `OFFERED` ones.
         self._queued: list[Task] = []
         self._offered: dict[Attempt, None] = {}
+        #: The attempt of each task that a device has.
+        self.attempts: dict[Task, Attempt] = {}
         self._positions = itertools.count()
         #: The waiting tasks that are followers of a local one. Nothing else may complete them.
         self.reserved: set[Task] = set()
@@ -192,7 +194,7 @@ class SharedQueue:
     def _record_move(self, task: Task, before: State) -> list[Attempt]:
         state = task.state
         now = self.host.now()
-        attempt = task.attempt
+        attempt = self.attempts.get(task)
         if state is State.QUEUED and before is not State.OFFERED:
             self.tasks[task] = None
             self.waiting.add(task)
@@ -229,7 +231,7 @@ class SharedQueue:
                 self.count_saved()
         if attempt is None or state in (State.OFFERED, State.ACCEPTING):
             return []
-        task.attempt = None
+        del self.attempts[task]
         if before is State.ACCEPTING:
             return []
         self.release(attempt.tasks)
@@ -240,7 +242,7 @@ class SharedQueue:
         """Takes offered tasks out of their batch, under the lock."""
         for task in tasks:
             if task.state is State.OFFERED:
-                task.attempt = None
+                self.attempts.pop(task, None)
                 self.move(task, State.QUEUED)
 
     def split(self, task: Task, finished: int) -> Task:
@@ -258,12 +260,11 @@ class SharedQueue:
         head = pieces[0]
         head.sample = task.sample
         head.device_failure = task.device_failure
-        attempt = task.attempt
-        task.attempt = None
+        attempt = self.attempts.pop(task, None)
         self._record_move(task, before)
         if attempt:
             attempt.tasks[attempt.tasks.index(task)] = head
-            head.attempt = attempt
+            self.attempts[head] = attempt
         self.move(head, State.OFFERED if attempt else State.LOCAL)
         return head
 
@@ -403,7 +404,7 @@ class SharedQueue:
         return False
 
     def _take_from_device(self, task: Task, now: float) -> list[Attempt]:
-        attempt = task.attempt
+        attempt = self.attempts.get(task)
         if attempt and now > attempt.expected_at:
             if attempt.awaited_since is not None:
                 task.function.saved_seconds -= (now - attempt.awaited_since) / self.processes

@@ -10,7 +10,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
 from concurrent.futures import CancelledError, Future
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from ..._cache._entry import Entry
 from ..._packing._calls._chunk import Chunk, Sealed
@@ -19,9 +19,6 @@ from ..._support._task import Outcome
 from ..._transport._script import Script
 from ._check import Sample
 from ._functions import Function, identities_of
-
-if TYPE_CHECKING:
-    from ._attempt import Attempt
 
 #: The exceptions of the calls that have failed, by their positions in a task.
 Errors = Mapping[int, BaseException]
@@ -163,7 +160,6 @@ class Task:
     _split: _Split | None = None
 
     # Devices
-    attempt: Attempt | None = None
     #: Outside a hybrid run: the counter of calls that is told when the task ends.
     script: Script | None = None
 
