@@ -25,6 +25,7 @@ mod project;
 pub(crate) mod resume;
 mod run_notes;
 pub(crate) mod selection;
+mod stack_trace;
 pub(crate) mod text_file;
 pub(crate) mod trial;
 pub(crate) mod verdict;

@@ -81,7 +81,7 @@ pub(crate) fn reason(error: &ItemError) -> String {
     }
     let line = error.line;
     let position = line.map_or_else(String::new, |line| format!(" (line {line})"));
-    let origin = node_only::origin(error.stack.as_deref());
+    let origin = node_only::origin(&error.message, error.stack.as_deref());
     output::one_line(&format!(
         "{}: {}{position}{origin}",
         error.kind, error.message

@@ -1,5 +1,7 @@
 //! Errors that mean that an npm package needs Node.js, reworded to name the package.
 
+use super::stack_trace::{PackageFile, Stack};
+
 /// Globals that only Node.js has.
 const GLOBALS: [&str; 5] = ["process", "Buffer", "require", "__dirname", "__filename"];
 /// The text after the name of a built-in module's member, in the errors of `project/node_builtin.js`.
@@ -18,52 +20,38 @@ const POLYFILLS: [(&str, &str); 11] = [
     ("url", "url"),
     ("util", "util"),
 ];
-const NODE_MODULES: &str = "node_modules/";
 
 /// Returns the explanation if the error with this `message` and `stack` comes from a package's use of Node.js.
 pub(crate) fn explained(message: &str, stack: Option<&str>) -> Option<String> {
-    let used = node_feature(message)?;
-    // The stand-ins for built-in modules are frames of their own, and a bundle's helpers are between those of packages.
-    let is_generated = |frame: &&str| frame.contains("node:") || frame.contains(".cluster/");
-    let frames = stack?.lines().filter(|line| !line.contains(message));
-    let frames = Vec::from_iter(frames.filter(|it| !is_generated(it)));
-    let packages = Vec::from_iter(frames.iter().copied().map_while(package_of));
-    let (inner, last) = (packages.first()?, packages.last()?);
-    // A stack that is cut off may end in a helper that only calls back. While modules load, each frame is an importer.
-    let is_outermost = packages.len() < frames.len() || stack?.contains("__require");
-    let outer = if is_outermost { last } else { inner };
-    let subject = match inner == outer {
+    let feature = node_feature(message)?;
+    let stack = Stack::parse(message, stack?);
+    let (thrower, imported) = (stack.thrown_in()?.package, stack.imported_package()?);
+    let subject = match thrower == imported {
         true => "it".to_owned(),
-        false => format!("its dependency {inner}"),
+        false => format!("its dependency {thrower}"),
     };
-    let module = used.split('.').next();
+    let module = feature.split('.').next();
     let advice = match POLYFILLS.iter().find(|(name, _)| module == Some(name)) {
         Some((name, package)) => format!("`npm install {package}` provides {name} for browsers"),
         None => "Use a package that supports browsers, or a WASI build of the program".to_owned(),
     };
     Some(format!(
-        "The package {outer} needs Node.js, and devices are browsers: {subject} uses `{used}`{}. {advice}",
-        origin(stack)
+        "The package {imported} needs Node.js, and devices are browsers: {subject} uses `{feature}`{}. {advice}",
+        place_in(&stack)
     ))
 }
 
 /// Names the package in whose code an error was thrown, and the file, which shows which of its builds was bundled.
-pub(crate) fn origin(stack: Option<&str>) -> String {
-    let is_frame = |line: &&str| line.trim_start().starts_with("at ") || line.contains('@');
-    let mut frames = stack.unwrap_or_default().lines().filter(is_frame);
-    let frame = frames.find(|it| {
-        !["node:", ".cluster/", "<anonymous>)", "wasm:"]
-            .iter()
-            .any(|part| it.contains(part))
-    });
-    let text = frame.and_then(|frame| {
-        let (package, file) = (package_of(frame)?, frame.rsplit_once(NODE_MODULES)?.1);
-        let file = file[package.len() + 1..].trim_end_matches(')');
-        Some(format!(
-            " (in {file} of the package {package}, as resolved for browsers)"
-        ))
-    });
-    text.unwrap_or_default()
+pub(crate) fn origin(message: &str, stack: Option<&str>) -> String {
+    place_in(&Stack::parse(message, stack.unwrap_or_default()))
+}
+
+fn place_in(stack: &Stack<'_>) -> String {
+    stack
+        .thrown_in()
+        .map_or_default(|PackageFile { package, file }| {
+            format!(" (in {file} of the package {package}, as resolved for browsers)")
+        })
 }
 
 fn node_feature(message: &str) -> Option<&str> {
@@ -83,12 +71,6 @@ fn node_feature(message: &str) -> Option<&str> {
         .find(is_missing)
         .or_else(builtin)
         .or_else(dynamic)
-}
-
-fn package_of(frame: &str) -> Option<&str> {
-    let (_, path) = frame.rsplit_once(NODE_MODULES)?;
-    let (end, _) = (path.match_indices('/')).nth(usize::from(path.starts_with('@')))?;
-    Some(&path[..end])
 }
 
 #[cfg(test)]
@@ -134,7 +116,7 @@ mod tests {
         assert_eq!(explained("process is not defined", Some(own)), None);
         let package = "at f (node_modules/a/a.js)";
         assert_eq!(explained("window is not defined", Some(package)), None);
-        assert!(origin(Some(package)).starts_with(" (in a.js of the package a,"));
-        assert_eq!(origin(Some(own)), "");
+        assert!(origin("", Some(package)).starts_with(" (in a.js of the package a,"));
+        assert_eq!(origin("", Some(own)), "");
     }
 }
