@@ -87,20 +87,18 @@ pub(super) fn run(mut args: MapArgs) -> Result<(), Failure> {
     let mut incremental = incremental.transpose()?;
     interrupt::end_with("No job was submitted yet. The same command resumes the upload".into())?;
     let uploaded = input.upload(&client, &limits, &destination)?;
+    let dataset = input::Unclaimed::new(&client, uploaded.dataset);
     if program.keeps_results() {
-        (destination.check_capacity(uploaded.items, uploaded.columns))
-            .inspect_err(|_| input::discard(&client, uploaded.dataset))?;
+        destination.check_capacity(uploaded.items, uploaded.columns)?;
     }
     let renames = incremental
         .as_mut()
         .map(|it| it.read_items(&client, uploaded.dataset, &mut program, &destination));
     let renames = renames.transpose()?;
     let first_item = || trial::first_item(&client, &uploaded.dataset.to_string());
-    let mut library = (destination.check_name(first_item))
-        .and_then(|()| {
-            discovery::add_library_files(&args.server, &client, &mut program, first_item)
-        })
-        .inspect_err(|_| input::discard(&client, uploaded.dataset))?;
+    destination.check_name(first_item)?;
+    let mut library =
+        discovery::add_library_files(&args.server, &client, &mut program, first_item)?;
     let hashes = |library: &Option<Library>| library.as_ref().map_or_default(Library::hashes);
     let request = program.request.clone();
     let bookmark_for = |program: &Program| {
@@ -111,7 +109,7 @@ pub(super) fn run(mut args: MapArgs) -> Result<(), Failure> {
     let bookmark = bookmark_for(&program);
     let mut job = match bookmark.resume(&client)? {
         Some(job) => {
-            input::discard(&client, uploaded.dataset);
+            drop(dataset);
             program.request.items = delivery::dataset_of(&client, &job)?;
             job
         }
@@ -123,8 +121,9 @@ pub(super) fn run(mut args: MapArgs) -> Result<(), Failure> {
             if let Some(incremental) = &incremental {
                 incremental.reuse(&client, &mut program, &hashes(&library))?;
             }
-            let submitted = program.submit(&client);
-            submitted.inspect_err(|_| input::discard(&client, uploaded.dataset))?
+            let job = program.submit(&client)?;
+            dataset.keep();
+            job
         }
     };
     uploaded.note_doubts();

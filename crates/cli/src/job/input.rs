@@ -27,7 +27,7 @@ use files::NamesFrom;
 pub(crate) use files::{expand, normalised};
 pub(crate) use item_list::upload_files;
 use kind::Kind;
-pub(crate) use upload::discard;
+pub(crate) use upload::{Unclaimed, discard};
 
 const CHUNK_BYTES: usize = 64 << 10;
 const STDIN: &str = "-";

@@ -14,7 +14,7 @@ use crate::terminal::output;
 /// The way in which the input becomes items.
 #[derive(Debug)]
 pub(super) enum Kind {
-    /// The server parses each file.
+    /// The rows of tables. The server parses a single one, and this machine several.
     Rows,
     /// Each file is an item.
     Files(NamesFrom),

@@ -1,17 +1,20 @@
 //! Tables that are read on this machine, with the server's parsers.
 //!
-//! Their content decides which local files are sent, and no server may decide that.
+//! That is necessary where their content decides which local files are sent, which no server may decide.
 
 use std::collections::BTreeMap;
 use std::fs::File;
-use std::io::{self, Read, Seek, Write};
+use std::io::{self, BufWriter, Read, Seek, Write};
 use std::path::Path;
 
 use datasets::{DatasetError, Options, ReadError, Sink};
 use flate2::read::MultiGzDecoder;
-use http_api::DatasetSummary;
+use http_api::{DatasetSummary, UploadLimits};
 use sdk::ReadOptions;
 use serde_json::value::RawValue;
+
+use super::STDIN;
+use crate::connection::upload::FileError;
 
 /// The server applies its own, lower limit when the items are uploaded.
 const MAX_ITEM_BYTES: usize = 16 << 20;
@@ -27,6 +30,48 @@ pub(super) fn options_of(options: &ReadOptions) -> Result<Options, ReadError> {
         .iter()
         .map(|(name, value)| (*name, value.as_str()));
     Options::from_query(pairs, MAX_ITEM_BYTES)
+}
+
+/// Opens a table. A pipe is copied, because the parsers read a file several times.
+pub(super) fn open(path: &Path) -> io::Result<File> {
+    let mut content: Box<dyn Read> = match path == STDIN {
+        true => Box::new(io::stdin()),
+        false if path.is_file() => return File::open(path),
+        false => Box::new(File::open(path)?),
+    };
+    let mut copy = tempfile::tempfile()?;
+    io::copy(&mut content, &mut copy)?;
+    Ok(copy)
+}
+
+/// Converts a table to a temporary NDJSON file, so that a malformed table leaves no items behind.
+pub(super) fn to_ndjson(
+    path: &Path,
+    options: &ReadOptions,
+    limits: &UploadLimits,
+) -> Result<(File, DatasetSummary), FileError> {
+    let failed = |error: ReadError| FileError {
+        reason: error.to_string(),
+    };
+    let mut lines = BufWriter::new(tempfile::tempfile()?);
+    let (mut bytes, mut size_check) = (0, Ok(()));
+    let summary = read(
+        &open(path)?,
+        &options_of(options).map_err(failed)?,
+        |item| {
+            bytes += item.len() as u64 + 1;
+            size_check = limits.check_total(bytes);
+            match size_check {
+                Ok(()) => writeln!(lines, "{item}"),
+                Err(_) => Err(io::ErrorKind::FileTooLarge.into()),
+            }
+        },
+    );
+    size_check.map_err(|problem| FileError::too_large(&problem))?;
+    let summary = summary.map_err(failed)?;
+    let mut file = lines.into_inner().map_err(io::Error::from)?;
+    file.rewind()?;
+    Ok((file, summary))
 }
 
 /// Passes the JSON text of each item to `each`, until that returns an error.

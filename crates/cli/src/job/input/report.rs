@@ -7,19 +7,19 @@ use http_api::{Column, DataFormat, DatasetView};
 use super::parquet_parts;
 use crate::terminal::output;
 
-pub(super) fn note_partition(path: &Path, dataset: &DatasetView) {
-    if let Some(note) = parquet_parts::missing_column_note(path, dataset.format, &dataset.columns) {
+pub(super) fn note_partition(path: &Path, format: DataFormat, columns: &[Column]) {
+    if let Some(note) = parquet_parts::missing_column_note(path, format, columns) {
         output::err(&note);
     }
 }
 
-pub(super) fn report(dataset: &DatasetView, prefix: &str) {
+pub(super) fn report(dataset: &DatasetView) {
     report_items(
         dataset.items,
         dataset.format,
         &dataset.columns,
         &dataset.notes,
-        prefix,
+        "",
     );
 }
 

@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
-use std::io;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 
@@ -49,15 +48,14 @@ struct FileCell {
 }
 
 impl<'a> Sheets<'a> {
-    /// Adds the rows of a table, which is standard input if `is_stdin`.
+    /// Adds the rows of a table.
     pub(super) fn add(
         &mut self,
         sheet: &'a Path,
-        is_stdin: bool,
         options: &ReadOptions,
         columns: &[String],
     ) -> Result<DatasetSummary, FileError> {
-        let (items, mut summary) = read_items(&open(sheet, is_stdin)?, options, columns)?;
+        let (items, mut summary) = read_items(&local_table::open(sheet)?, options, columns)?;
         let mut locator = Locator::new(sheet);
         let (mut rows, mut known) = (Vec::new(), BTreeSet::new());
         for (number, json) in (1..).zip(items) {
@@ -159,18 +157,6 @@ impl<'a> Sheets<'a> {
         }
         Ok((pieces, failed.len() as u64))
     }
-}
-
-/// Opens a table. The parsers read it several times, so a pipe is copied.
-fn open(path: &Path, is_stdin: bool) -> io::Result<File> {
-    let mut content: Box<dyn io::Read> = match is_stdin {
-        true => Box::new(io::stdin()),
-        false if path.is_file() => return File::open(path),
-        false => Box::new(File::open(path)?),
-    };
-    let mut copy = tempfile::tempfile()?;
-    io::copy(&mut content, &mut copy)?;
-    Ok(copy)
 }
 
 /// Reads the JSON text of each row. File columns are text, so that `1.10` or `31.01.2026` stay the names that they are.

@@ -3,7 +3,7 @@
 use std::io::{self, Read};
 use std::path::Path;
 
-use http_api::{Column, DataFormat, DatasetItems, DatasetView, Doubt, OptionStyle, UploadLimits};
+use http_api::{Column, DataFormat, DatasetSummary, DatasetView, Doubt, OptionStyle, UploadLimits};
 use sdk::{Client, ReadOptions};
 use shared::ids::{DatasetId, Digest32};
 use ureq::http::Method;
@@ -23,8 +23,6 @@ use crate::terminal::failure::Failure;
 use crate::terminal::output;
 use crate::terminal::progress::Progress;
 
-/// The most items that the server returns at once.
-const PAGE_ITEMS: u64 = 10_000;
 /// The most doubts that are printed as notes.
 const MAX_DOUBT_NOTES: usize = 20;
 
@@ -127,15 +125,15 @@ impl Input {
                 progress.clear();
                 let dataset =
                     dataset?.map_err(|error| Failure::usage(output::one_line(&error.reason)))?;
-                report(&dataset, "");
+                report(&dataset);
                 return Ok(Uploaded::new(&dataset, text.clone(), 0));
             }
             (Kind::Rows, [path]) => {
                 let read = self.read_file(client, limits, path)?;
                 let (dataset, fingerprint) =
                     read.map_err(|error| Failure::message(error.describe(path)))?;
-                report(&dataset, "");
-                note_partition(path, &dataset);
+                report(&dataset);
+                note_partition(path, dataset.format, &dataset.columns);
                 return Ok(Uploaded::new(&dataset, fingerprint, 0));
             }
             (Kind::Rows, _) => self.concatenate(client, limits, &progress, &mut joined)?,
@@ -168,19 +166,8 @@ impl Input {
         let is_only = self.paths.len() == 1;
         for path in &self.paths {
             let options = options_for(path, &self.options);
-            match sheets.add(path, path == STDIN, &options, columns) {
-                Ok(mut read) => {
-                    placeholders::check_hidden(&self.templates, &read.columns)?;
-                    joined.add(path, read.format, &read.columns, &read.doubts);
-                    read.notes.extend(self.placeholder_notes(
-                        (path, &options),
-                        read.format,
-                        &read.columns,
-                    ));
-                    let prefix = format!("{}: ", path.display());
-                    let prefix = if is_only { "" } else { &prefix };
-                    report_items(read.items, read.format, &read.columns, &read.notes, prefix);
-                }
+            match sheets.add(path, &options, columns) {
+                Ok(mut table) => self.take_note_of((path, &options), &mut table, joined)?,
                 Err(error) if is_only => return Err(Failure::message(error.describe(path))),
                 Err(error) => {
                     output::err(&error.describe(path));
@@ -202,15 +189,8 @@ impl Input {
         path: &Path,
     ) -> FileResult<(DatasetView, String)> {
         let options = options_for(path, &self.options);
-        let is_workbook = options.format.map_or_else(
-            || {
-                path.extension()
-                    .is_some_and(|it| it.eq_ignore_ascii_case("xlsx"))
-            },
-            |format| format == DataFormat::Xlsx,
-        );
-        if let Err(problem) = limits.check_table(limits::size_of(path), is_workbook) {
-            return Ok(Err(FileError::too_large(&problem)));
+        if let Err(error) = check_size(path, &options, limits) {
+            return Ok(Err(error));
         }
         let progress = Progress::of("files");
         let secrets = SecretSearch::new(Some(client.key())).of_rows();
@@ -219,10 +199,11 @@ impl Input {
             Err(error) => return Ok(Err(error)),
         };
         let length = (path != STDIN && path.is_file()).then(|| limits::size_of(path));
-        let pieces = match upload_file(client, &progress, content, length)? {
-            Ok(pieces) => pieces,
-            Err(error) => return Ok(Err(error)),
-        };
+        let mut pieces = Pieces::new(Uploader::new(client, &progress));
+        if let Err(error) = push_all(&mut pieces, &progress, content, length)? {
+            return Ok(Err(error));
+        }
+        let pieces = pieces.finish()?;
         let create = || {
             client
                 .create_dataset(&pieces, &options)
@@ -243,8 +224,8 @@ impl Input {
         }))
     }
 
-    /// Has the server read each file separately, since each has its own header and encoding, and uploads their items as
-    /// one NDJSON stream. Returns its pieces, and the number of files that failed.
+    /// Reads each file separately, since each has its own header and encoding, and uploads their items as one NDJSON
+    /// stream. Returns its pieces, and the number of files that failed.
     fn concatenate(
         &self,
         client: &Client,
@@ -252,39 +233,57 @@ impl Input {
         progress: &Progress,
         joined: &mut JoinedTables,
     ) -> Result<(Vec<Digest32>, u64), Failure> {
-        let mut uploader = Uploader::new(client, progress);
         let mut all = Pieces::new(Uploader::new(client, progress));
         let (mut has_read, mut failed) = (false, 0);
         for path in &self.paths {
-            let dataset = match self.read_file(client, limits, path)? {
-                Ok((dataset, _)) => dataset,
+            let options = options_for(path, &self.options);
+            let read = check_size(path, &options, limits)
+                .and_then(|()| local_table::to_ndjson(path, &options, limits));
+            let (items, mut table) = match read {
+                Ok(read) => read,
                 Err(error) => {
                     output::err(&error.describe(path));
                     failed += 1;
                     continue;
                 }
             };
-            report(&dataset, &format!("{}: ", path.display()));
+            self.take_note_of((path, &options), &mut table, joined)?;
             if !std::mem::replace(&mut has_read, true) {
-                note_partition(path, &dataset);
+                note_partition(path, table.format, &table.columns);
             }
-            joined.add(path, dataset.format, &dataset.columns, &dataset.doubts);
-            let (id, mut next) = (dataset.dataset.to_string(), Some(0));
-            while let Some(from) = next {
-                let page: DatasetItems =
-                    uploader.retry(|| client.dataset_items(&id, from, PAGE_ITEMS))?;
-                for item in &page.items {
-                    all.push(item.get().as_bytes())?;
-                    all.push(b"\n")?;
-                }
-                next = page.next;
-            }
-            discard(client, dataset.dataset);
+            push_all(&mut all, progress, items, Some(table.bytes + table.items))?
+                .map_err(|error| Failure::message(error.describe(path)))?;
+            progress.clear();
         }
         match has_read {
             true => Ok((all.finish()?, failed)),
             false => Err(Failure::message("None of the input files could be read")),
         }
+    }
+
+    /// Checks and reports a table that this machine has read.
+    fn take_note_of(
+        &self,
+        (path, options): (&Path, &ReadOptions),
+        table: &mut DatasetSummary,
+        joined: &mut JoinedTables,
+    ) -> Result<(), Failure> {
+        placeholders::check_hidden(&self.templates, &table.columns)?;
+        joined.add(path, table.format, &table.columns, &table.doubts);
+        let notes = self.placeholder_notes((path, options), table.format, &table.columns);
+        table.notes.extend(notes);
+        let prefix = match self.paths.len() {
+            1 => String::new(),
+            _ => format!("{}: ", path.display()),
+        };
+        report_items(
+            table.items,
+            table.format,
+            &table.columns,
+            &table.notes,
+            &prefix,
+        );
+        Ok(())
     }
 
     fn placeholder_notes(
@@ -306,18 +305,53 @@ pub(crate) fn discard(client: &Client, dataset: DatasetId) {
     let _ = client.ask(Method::DELETE, &format!("/api/datasets/{dataset}"), None);
 }
 
-fn upload_file(
-    client: &Client,
+/// A dataset that is discarded unless a job gets it.
+pub(crate) struct Unclaimed<'a> {
+    client: &'a Client,
+    dataset: Option<DatasetId>,
+}
+
+impl<'a> Unclaimed<'a> {
+    pub(crate) const fn new(client: &'a Client, dataset: DatasetId) -> Self {
+        Self {
+            client,
+            dataset: Some(dataset),
+        }
+    }
+
+    pub(crate) fn keep(mut self) {
+        self.dataset = None;
+    }
+}
+
+impl Drop for Unclaimed<'_> {
+    fn drop(&mut self) {
+        if let Some(dataset) = self.dataset {
+            discard(self.client, dataset);
+        }
+    }
+}
+
+fn check_size(path: &Path, options: &ReadOptions, limits: &UploadLimits) -> Result<(), FileError> {
+    let is_workbook = match options.format {
+        Some(format) => format == DataFormat::Xlsx,
+        None => (path.extension()).is_some_and(|it| it.eq_ignore_ascii_case("xlsx")),
+    };
+    let checked = limits.check_table(limits::size_of(path), is_workbook);
+    checked.map_err(|problem| FileError::too_large(&problem))
+}
+
+fn push_all(
+    pieces: &mut Pieces<'_>,
     progress: &Progress,
     mut content: impl Read,
     length: Option<u64>,
-) -> FileResult<Vec<Digest32>> {
-    let mut pieces = Pieces::new(Uploader::new(client, progress));
+) -> FileResult<()> {
     let mut chunk = vec![0; CHUNK_BYTES];
     let mut sent = 0;
     loop {
         match content.read(&mut chunk) {
-            Ok(0) => return pieces.finish().map(Ok),
+            Ok(0) => return Ok(Ok(())),
             Ok(read) => {
                 pieces.push(&chunk[..read])?;
                 sent += read as u64;
