@@ -72,7 +72,7 @@ FORMS = [
         "x = -a if b else a * 0.5\nif b + value: return x * 3",
         ["7, step % 2, globals().update(value=0)"],
         "7",
-        "globals().update(value=1) or 0",
+        "globals().update(value=1) or 0 ; write_near_null(id(int))",
     ),
     ("x = y = a * 1000\nreturn x is y, x in [y], id(x) == id(y)", ["7, 0", "1.5, 0"], NUMBERS, "0"),
     ("x = a * 1000\ny = x\nx = -y\nreturn variables_of_caller(), x, y", ["7, 0", "1.5, 0"], NUMBERS, "0"),
@@ -162,6 +162,7 @@ class Globals(dict):
 SHARED = [1, 2]
 UNSEEN = []
 MONITORING_TOOL = 3
+CLASS_OF_FLOAT_MARKER = 10
 
 
 def halved(number):
@@ -179,6 +180,12 @@ def monitored(function):
     monitoring.register_callback(MONITORING_TOOL, event, lambda *it: lines.append(f"monitored {it[1:]}"))
     monitoring.set_local_events(MONITORING_TOOL, function.__code__, event)
     return function
+
+
+def write_near_null(word):
+    """A library's stray write can make the marker of an unboxed float point to something with a class."""
+    ctypes.c_uint32.from_address(CLASS_OF_FLOAT_MARKER).value = word
+    return 0
 
 
 def seeded():
@@ -267,6 +274,7 @@ def run(body, ordinary, firsts, seconds):
     makers = [[(it, eval(f"lambda: {it}", scope)) for it in alternatives(texts)] for texts in (firsts, seconds)]
     for (first, a), (second, b) in itertools.product(*makers):
         lines.append(f"{first}, {second}: {outcome_of(form, a(), b())}")
+    write_near_null(0)
     # It has the keys of the ordinary globals, and so their version.
     scope_of_subclass = Globals(scope)
     lines.append(outcome_of(types.FunctionType(form.__code__, scope_of_subclass), *operands(1)))
