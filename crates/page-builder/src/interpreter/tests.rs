@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 
 use devenv::artifacts::{root, target_dir};
-use wasm_encoder::ExportKind;
 
 use super::*;
 use crate::tools::files_in;
@@ -86,9 +85,7 @@ fn with_variant<T>(source: &Path, flags: &[&str], run: impl FnOnce(&Path) -> T) 
     let library = compile(source, &module, memory.start, flags, directory.path()).unwrap();
     let linked = linker::link(&mut module, &library, memory).unwrap();
     if let Ok(index) = linked.function("fast_loop_cases") {
-        module
-            .exports
-            .push(("fast_loop_cases", ExportKind::Func, index));
+        module.export("fast_loop_cases", index);
     }
     let path = directory.path().join("variant.wasm");
     fs::write(&path, module.encode().unwrap()).unwrap();
@@ -115,6 +112,18 @@ fn cases(of_compiler: bool) -> BTreeSet<String> {
     let files = ["records.rs:", "runtime.rs:", "tiers.rs:"];
     places.retain(|place| files.iter().any(|it| place.starts_with(it)) == of_compiler);
     (places.iter().map(|it| format!("{REACHED}src/{it}"))).collect()
+}
+
+/// With `WRITE_OPCODES` set, the file is written instead.
+#[test]
+fn opcodes_are_those_of_pyodide() -> Result<()> {
+    let lines = output_of("opcodes.mjs", &built().join("guarded.wasm"), &[])?;
+    let (path, generated) = (crate_root().join("src/opcodes.rs"), lines.join("\n") + "\n");
+    if std::env::var_os("WRITE_OPCODES").is_some() {
+        fs::write(&path, &generated)?;
+    }
+    assert_eq!(fs::read_to_string(path)?, generated);
+    Ok(())
 }
 
 #[test]

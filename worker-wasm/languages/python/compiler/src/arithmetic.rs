@@ -62,7 +62,7 @@ impl Translator<'_> {
                 self.multiply(left, left);
             }
             FLOOR_DIVIDE | REMAINDER => self.divide(operator, left, right, is_new),
-            LEFT_SHIFT | RIGHT_SHIFT => self.shift(operator, left, right),
+            LSHIFT | RSHIFT => self.shift(operator, left, right),
             _ => {
                 let mut code = self.code.emit();
                 code.get(left).get(right);
@@ -139,7 +139,7 @@ impl Translator<'_> {
         self.code.emit().get(right).i64_const(64).i64_ge_u();
         self.fail_if();
         let mut code = self.code.emit();
-        if operator == LEFT_SHIFT {
+        if operator == LSHIFT {
             code.get(left).get(right).i64_shl().local_tee(local::INT);
             code.get(right).i64_shr_s().get(left).i64_ne();
             self.fail_if();

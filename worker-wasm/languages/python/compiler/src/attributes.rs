@@ -6,10 +6,10 @@
 use std::mem::offset_of;
 
 use crate::assembler::{Idioms, at, local};
+use crate::cpython::cache::*;
 use crate::cpython::{
     DICT, Dict, DictKeys, Frame, Function, InlineValues, MODULE, Module, Prefix, StrEntry, Type,
 };
-use crate::opcodes::cache::*;
 use crate::opcodes::*;
 use crate::state::Value;
 use crate::translator::Translator;

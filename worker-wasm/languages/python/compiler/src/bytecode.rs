@@ -146,39 +146,3 @@ impl Bytecode {
         host::word(constants + offset_of!(Tuple, items) + index * size_of::<usize>())
     }
 }
-
-/// Returns the unspecialised opcode, and the code units of its instructions.
-fn family_of(opcode: u8) -> (u8, usize) {
-    match opcode {
-        BINARY_OP
-        | BINARY_OP_INPLACE_ADD_UNICODE
-        | BINARY_OP_ADD_FLOAT..=BINARY_OP_SUBTRACT_INT => (BINARY_OP, units::BINARY_OP),
-        CALL_KW | CALL_KW_BOUND_METHOD..=CALL_KW_PY => (CALL_KW, units::CALL),
-        CALL | CALL_ALLOC_AND_ENTER_INIT..=CALL_ISINSTANCE | CALL_LEN..=CALL_TYPE_1 => {
-            (CALL, units::CALL)
-        }
-        COMPARE_OP | COMPARE_OP_FLOAT..=COMPARE_OP_STR => (COMPARE_OP, units::COMPARE_OP),
-        CONTAINS_OP | CONTAINS_OP_DICT | CONTAINS_OP_SET => (CONTAINS_OP, units::CONTAINS_OP),
-        FOR_ITER | FOR_ITER_GEN..=FOR_ITER_TUPLE => (FOR_ITER, units::FOR_ITER),
-        JUMP_BACKWARD | JUMP_BACKWARD_NO_JIT => (JUMP_BACKWARD, units::JUMP_BACKWARD),
-        LOAD_ATTR | LOAD_ATTR_CLASS..=LOAD_ATTR_WITH_HINT => (LOAD_ATTR, units::LOAD_ATTR),
-        LOAD_CONST_IMMORTAL | LOAD_CONST_MORTAL => (LOAD_CONST, 1),
-        LOAD_GLOBAL | LOAD_GLOBAL_BUILTIN | LOAD_GLOBAL_MODULE => (LOAD_GLOBAL, units::LOAD_GLOBAL),
-        LOAD_SUPER_ATTR | LOAD_SUPER_ATTR_ATTR | LOAD_SUPER_ATTR_METHOD => {
-            (LOAD_SUPER_ATTR, units::LOAD_SUPER_ATTR)
-        }
-        POP_JUMP_IF_FALSE..=POP_JUMP_IF_TRUE => (opcode, units::POP_JUMP),
-        SEND | SEND_GEN => (SEND, units::SEND),
-        STORE_ATTR | STORE_ATTR_INSTANCE_VALUE..=STORE_ATTR_WITH_HINT => {
-            (STORE_ATTR, units::STORE_ATTR)
-        }
-        STORE_SUBSCR | STORE_SUBSCR_DICT | STORE_SUBSCR_LIST_INT => {
-            (STORE_SUBSCR, units::STORE_SUBSCR)
-        }
-        TO_BOOL | TO_BOOL_ALWAYS_TRUE..=TO_BOOL_STR => (TO_BOOL, units::TO_BOOL),
-        UNPACK_SEQUENCE | UNPACK_SEQUENCE_LIST..=UNPACK_SEQUENCE_TWO_TUPLE => {
-            (UNPACK_SEQUENCE, units::UNPACK_SEQUENCE)
-        }
-        _ => (opcode, 1),
-    }
-}

@@ -124,7 +124,8 @@ impl Translator<'_> {
         let [only, first, second] =
             [argument, argument >> 4, argument & 15].map(|it| variables + it);
         match self.it.family {
-            NOP | RESUME_CHECK => {}
+            NOP => {}
+            RESUME if self.it.opcode == RESUME_CHECK => {}
             COPY_FREE_VARS => self.peek_at_cells(variables + callee.variable_count - argument),
             PUSH_NULL => self.push(Value::Null),
             SWAP => self.swap(),

@@ -31,8 +31,8 @@ fn of_ints(operator: usize, left: i64, right: i64) -> Option<i64> {
         }
         operator::FLOOR_DIVIDE if right > 0 => case(left.div_euclid(right)),
         // The same goes for a shift by zero.
-        operator::RIGHT_SHIFT if (1..64).contains(&right) => case(left >> right),
-        operator::LEFT_SHIFT if (1..64).contains(&right) && left << right >> right == left => {
+        operator::RSHIFT if (1..64).contains(&right) => case(left >> right),
+        operator::LSHIFT if (1..64).contains(&right) && left << right >> right == left => {
             case(left << right)
         }
         operator::POWER if right == 2 => case(product(left, left)?),

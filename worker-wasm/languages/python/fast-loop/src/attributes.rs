@@ -1,11 +1,11 @@
 //! Instructions that load and store attributes.
 
 use crate::coverage::case;
+use crate::cpython::cache::{DESCRIPTOR, KEYS_VERSION, OFFSET, TYPE_VERSION};
 use crate::cpython::unexported::GET_FIELD;
 use crate::cpython::{FUNCTION, Field, MODULE, Module, OBJECT, Object, StackRef, TYPE, Type};
 use crate::instances::{class_attribute, inline_values, own_slot, values_of};
 use crate::machine::Machine;
-use crate::opcodes::cache::{DESCRIPTOR, KEYS_VERSION, OFFSET, TYPE_VERSION};
 use crate::opcodes::units;
 use crate::references::{exactly, items_of, prefix_of, require};
 use crate::sequences::length;

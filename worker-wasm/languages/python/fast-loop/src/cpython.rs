@@ -775,3 +775,15 @@ pub(crate) struct Runtime {
 pub(crate) unsafe fn interpreter() -> *mut Interpreter {
     unsafe { &raw mut (*RUNTIME).interpreter }
 }
+
+/// The code units, from the opcode, of the fields in the inline caches of attributes and globals.
+pub(crate) mod cache {
+    /// For a module's attribute, this is the version of its keys.
+    pub(crate) const TYPE_VERSION: usize = 2;
+    /// The version of the built-ins follows it.
+    pub(crate) const GLOBALS_VERSION: usize = 2;
+    pub(crate) const INDEX: usize = 4;
+    pub(crate) const OFFSET: usize = 4;
+    pub(crate) const KEYS_VERSION: usize = 4;
+    pub(crate) const DESCRIPTOR: usize = 6;
+}

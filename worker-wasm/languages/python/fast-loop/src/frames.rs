@@ -3,6 +3,7 @@
 use core::ptr::null_mut;
 
 use crate::coverage::case;
+use crate::cpython::cache::DESCRIPTOR;
 use crate::cpython::unexported::AFTER_INIT;
 use crate::cpython::{
     _PyEval_FrameClearAndPop, BOUND_METHOD, BoundMethod, Code, FUNCTION, Frame, Function, Object,
@@ -10,7 +11,6 @@ use crate::cpython::{
 };
 use crate::instances::new_instance;
 use crate::machine::{Machine, variables_of};
-use crate::opcodes::cache::DESCRIPTOR;
 use crate::opcodes::{RESUME_CHECK, units};
 use crate::references::{exactly, items_of, require};
 

@@ -1,11 +1,12 @@
 //! Instructions that move references between the stack, variables and constants.
 
 use crate::coverage::case;
+use crate::cpython::cache;
 use crate::cpython::{Cell, DICT, Dict, DictKeys, Object, StackRef, StrEntry};
 use crate::hash_tables::{entries_of, find_in_dict};
 use crate::machine::Machine;
 use crate::numbers::small_int;
-use crate::opcodes::{LOAD_FAST_BORROW, cache, units};
+use crate::opcodes::{LOAD_FAST_BORROW, units};
 use crate::references::{exactly, items_of, require};
 
 impl Machine {
