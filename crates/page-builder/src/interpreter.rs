@@ -6,10 +6,13 @@
 
 mod direct_calls;
 mod inlining;
+mod internals;
 mod linker;
 mod module;
+mod pauses;
 mod pinned;
 mod profile;
+mod stack_guards;
 #[cfg(test)]
 mod tests;
 mod translator;
@@ -27,23 +30,21 @@ use crate::tools::{read, run, rustc};
 use module::Module;
 
 /// The module's sources in the runtime's directory.
-const SOURCES: [&str; 15] = [
+const SOURCES: [&str; 10] = [
     "compiler/Cargo.toml",
     "compiler/src",
     "fast-loop/src",
-    "guard.mjs",
     "high-addresses.mjs",
-    "internals.mjs",
     "linking.mjs",
     "loader.mjs",
     "package-lock.json",
-    "pauses.mjs",
-    "stack-guards.mjs",
     "start.js",
     "train.mjs",
     "training/programs.py",
-    "wasm-editor.mjs",
 ];
+
+/// `SLOTS` in the fast loop's `records.rs`.
+const COMPILED_SLOTS: u64 = 2048;
 
 const FLAGS: [&str; 11] = [
     "--edition=2024",
@@ -85,15 +86,15 @@ fn build_modules(root: &Path, sources: &Path, directory: &Path) -> Result<()> {
         "the crate fast-loop was written for another build of Pyodide: follow \"Upgrading Pyodide\" in \
          clients/python/docs/DEVELOPMENT.md"
     );
-    let node = |script: &str| {
-        let mut node = Command::new("node");
-        node.arg(sources.join(script)).arg(directory);
-        node
-    };
 
-    run(&mut node("guard.mjs"))?;
-    let guarded = read(&directory.join("guarded.wasm"))?;
-    let mut module = Module::parse(&guarded)?;
+    let mut module = Module::parse(&original)?;
+    stack_guards::add(&mut module)?;
+    pauses::add(&mut module)?;
+    internals::export(&mut module)?;
+    module.add_table("compiled_functions", COMPILED_SLOTS);
+    // Tests compare the finished module with this one.
+    fs::write(directory.join("guarded.wasm"), module.encode()?)?;
+
     translator::build(root, &module, directory)?;
     let crate_root = sources.join("fast-loop");
     let library = compile(
@@ -108,7 +109,9 @@ fn build_modules(root: &Path, sources: &Path, directory: &Path) -> Result<()> {
 
     let (counting, counters) = profile::with_counters(&module, &linked)?;
     fs::write(directory.join("counting.wasm"), counting.encode()?)?;
-    run(node("train.mjs").args([counters.start, counters.end].map(|it| it.to_string())))?;
+    let mut train = Command::new("node");
+    train.arg(sources.join("train.mjs")).arg(directory);
+    run(train.args([counters.start, counters.end].map(|it| it.to_string())))?;
     profile::attach(&mut module, &read(&directory.join("counts.bin"))?);
 
     profile::add_hints(&mut module);

@@ -6,7 +6,9 @@ import { readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { UNSIGNED_ADDRESSES } from './high-addresses.mjs';
 import { FASTER_LINKING, PROCESS_HOOKS, SNAPSHOT_HOOKS } from './linking.mjs';
-import { EXPOSED_TRAMPOLINE } from './stack-guards.mjs';
+
+/** A text of `pyodide.asm.mjs` and its replacement, which leaves it to `stack.js` to install the call trampoline. */
+const EXPOSED_TRAMPOLINE = ['addOnPreRun(function setEmscriptenTrampoline(){', 'void(Module.setTrampoline=function(){'];
 
 /** @type {(folder: string, name: string) => Buffer<ArrayBuffer>} Reads a file of the npm package in `folder`. */
 export const readPyodide = (folder, name) => readFileSync(join(resolve(folder), 'node_modules/pyodide', name));

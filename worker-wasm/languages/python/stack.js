@@ -1,7 +1,7 @@
 // @ts-check
 // Engine stack space for Python's deep recursion through C, as under `lru_cache`.
 //
-// The guards of `stack-guards.mjs` hand a call over when it leaves the current segment of CPython's stack. With stack
+// The guards of `stack_guards.rs` hand a call over when it leaves the current segment of CPython's stack. With stack
 // switching (JSPI), each segment gets a new stack of the engine. Without it, segments share the one stack for as long
 // as a probe finds free space, and then CPython is made to raise `RecursionError`.
 

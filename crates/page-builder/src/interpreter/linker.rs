@@ -9,9 +9,9 @@ use std::ops::Range;
 
 use anyhow::{Context, Result, bail, ensure};
 use wasm_encoder::Instruction::{self, *};
-use wasm_encoder::{BlockType, ExportKind, FuncType, MemArg, MemArgTarget, ValType};
+use wasm_encoder::{BlockType, ExportKind, FuncType, ValType};
 
-use super::module::{Module, steps};
+use super::module::{Module, aligned, steps};
 use super::pinned::{self, locals};
 
 /// Indices of functions in the linked module.
@@ -68,7 +68,7 @@ pub(super) fn link<'a>(
                 let replaced = replaceable(module, replaced)? as usize;
                 module.functions[replaced] = module.functions[index as usize].clone();
             } else if name.starts_with("compiled_") {
-                module.exports.push((name, ExportKind::Func, index));
+                module.export(name, index);
             }
             exports.insert(*name, index);
         }
@@ -134,9 +134,9 @@ fn relocate<'a>(
     })
 }
 
-/// Finds the function behind the wrapper of `pauses.mjs`.
+/// Finds the function behind the wrapper of `pauses.rs`.
 fn interpreter(module: &Module<'_>) -> Result<u32> {
-    let wrapper = &module.functions[module.exported("_PyEval_EvalFrameDefault")? as usize];
+    let wrapper = &module.functions[module.exported(pinned::EVALUATE)? as usize];
     let callee = wrapper.code.iter().find_map(|step| step.callee());
     callee.context("the interpreter has no pauses")
 }
@@ -147,12 +147,7 @@ fn call_before_dispatch(module: &mut Module<'_>, interpreter: u32, fast_loop: u3
     let is_dispatch = |it: &Instruction<'_>| matches!(it, BrTable(cases, _) if cases.len() > 200);
     let table = code.iter().position(|step| is_dispatch(&step.instruction));
     let start = table.context("the interpreter has no dispatch")? - pinned::INDEX_INSTRUCTIONS;
-    let at = |offset| MemArg {
-        offset,
-        align: 0,
-        target: MemArgTarget::Memory(0),
-        ordering: None,
-    };
+    let at = |offset| aligned(offset, 1);
     #[rustfmt::skip]
     let call = steps([
         // After `EXTENDED_ARG`, and under a tracer, the variables differ from the instruction in memory.

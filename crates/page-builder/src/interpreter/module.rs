@@ -1,13 +1,15 @@
 //! A WebAssembly module whose functions can be changed and added to. Existing indices stay as they are.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 use anyhow::{Context, Result, bail};
 use wasm_encoder::reencode::{Reencode, RoundtripReencoder};
 use wasm_encoder::{
-    BranchHint, BranchHints, CodeSection, ConstExpr, DataCountSection, DataSection, ExportKind,
-    ExportSection, FuncType, FunctionSection, Instruction, MemorySection, MemoryType, RawSection,
-    SectionId, TypeSection, ValType,
+    BranchHint, BranchHints, CodeSection, ConstExpr, DataCountSection, DataSection, Encode,
+    ExportKind, ExportSection, FuncType, FunctionSection, GlobalSection, GlobalType, Instruction,
+    MemArg, MemArgTarget, MemorySection, MemoryType, RawSection, RefType, SectionId, TableSection,
+    TableType, TypeSection, ValType,
 };
 use wasmparser::{
     DataKind, ElementItems, ElementKind, FunctionBody, Operator, Parser, Payload, TypeRef,
@@ -57,6 +59,16 @@ pub(super) fn steps<'a>(code: impl IntoIterator<Item = Instruction<'a>>) -> Vec<
     code.into_iter().map(Step::from).collect()
 }
 
+/// Returns the operand of an access to memory whose address is a multiple of `bytes`.
+pub(super) const fn aligned(offset: u64, bytes: u32) -> MemArg {
+    MemArg {
+        offset,
+        align: bytes.ilog2(),
+        target: MemArgTarget::Memory(0),
+        ordering: None,
+    }
+}
+
 #[derive(Clone)]
 pub(super) struct Function<'a> {
     pub(super) type_index: u32,
@@ -74,6 +86,22 @@ impl Function<'_> {
 
     pub(super) fn callees(&self) -> BTreeSet<u32> {
         self.code.iter().filter_map(Step::callee).collect()
+    }
+
+    /// Returns the position of instructions that occur exactly once.
+    pub(super) fn find_once(&self, pattern: &[Instruction<'_>]) -> Result<Range<usize>> {
+        let encoded = |instruction: &Instruction<'_>| {
+            let mut bytes = Vec::new();
+            instruction.encode(&mut bytes);
+            bytes
+        };
+        let code = Vec::from_iter(self.code.iter().map(|it| encoded(&it.instruction)));
+        let wanted = Vec::from_iter(pattern.iter().map(encoded));
+        let windows = code.windows(wanted.len()).enumerate();
+        match Vec::from_iter(windows.filter(|(_, it)| *it == wanted))[..] {
+            [(start, _)] => Ok(start..start + wanted.len()),
+            _ => bail!("this is not exactly once in the function: {pattern:?}"),
+        }
     }
 
     /// Returns whether an engine might inline this function.
@@ -96,6 +124,8 @@ pub(super) struct Module<'a> {
     /// The module and name of each imported function.
     pub(super) imports: Vec<(&'a str, &'a str)>,
     pub(super) functions: Vec<Function<'a>>,
+    tables: TableSection,
+    globals: GlobalSection,
     /// The value of each global that is a constant `i32`.
     constants: Vec<Option<u32>>,
     pub(super) exports: Vec<(&'a str, ExportKind, u32)>,
@@ -163,7 +193,11 @@ impl<'a> Module<'a> {
                     self.memories.push(RoundtripReencoder.memory_type(memory?)?);
                 }
             }
+            Payload::TableSection(tables) => {
+                RoundtripReencoder.parse_table_section(&mut self.tables, tables)?;
+            }
             Payload::GlobalSection(globals) => {
+                RoundtripReencoder.parse_global_section(&mut self.globals, globals.clone())?;
                 for global in globals {
                     let global = global?;
                     let value = constant(&global.init_expr).ok();
@@ -237,6 +271,60 @@ impl<'a> Module<'a> {
         self.functions.len() as u32 - 1
     }
 
+    /// Adds a function without local variables.
+    pub(super) fn add_code(&mut self, signature: &FuncType, code: Vec<Instruction<'a>>) -> u32 {
+        let type_index = self.add_type(signature);
+        self.add(Function {
+            type_index,
+            locals: Vec::new(),
+            code: steps(code),
+        })
+    }
+
+    /// Moves a function's code to a new index. Its callers get the `wrapper` of that index instead, which has so many
+    /// local variables of the type `i32`.
+    pub(super) fn wrap(
+        &mut self,
+        function: u32,
+        locals: usize,
+        wrapper: impl FnOnce(u32) -> Vec<Instruction<'a>>,
+    ) {
+        let inner = self.add(self.functions[function as usize].clone());
+        let outer = &mut self.functions[function as usize];
+        outer.locals = vec![ValType::I32; locals];
+        outer.code = steps(wrapper(inner));
+    }
+
+    pub(super) fn export(&mut self, name: &'a str, function: u32) {
+        self.exports.push((name, ExportKind::Func, function));
+    }
+
+    /// Adds and exports a mutable `i32`.
+    pub(super) fn add_global(&mut self, name: &'a str, value: i32) -> u32 {
+        let kind = GlobalType {
+            val_type: ValType::I32,
+            mutable: true,
+            shared: false,
+        };
+        self.globals.global(kind, &ConstExpr::i32_const(value));
+        let index = self.constants.len() as u32;
+        self.constants.push(None);
+        self.exports.push((name, ExportKind::Global, index));
+        index
+    }
+
+    /// Adds and exports a table of functions. The module must import none.
+    pub(super) fn add_table(&mut self, name: &'a str, slots: u64) {
+        (self.exports).push((name, ExportKind::Table, self.tables.len()));
+        self.tables.table(TableType {
+            element_type: RefType::FUNCREF,
+            table64: false,
+            minimum: slots,
+            maximum: Some(slots),
+            shared: false,
+        });
+    }
+
     pub(super) fn encode(&self) -> Result<Vec<u8>> {
         let mut output = wasm_encoder::Module::new();
         for section in &self.sections {
@@ -253,6 +341,10 @@ impl<'a> Module<'a> {
                     types.function(function.type_index);
                 }
                 output.section(&types);
+            } else if is(SectionId::Table) {
+                output.section(&self.tables);
+            } else if is(SectionId::Global) {
+                output.section(&self.globals);
             } else if is(SectionId::Memory) {
                 let mut memories = MemorySection::new();
                 for memory in &self.memories {
@@ -270,7 +362,11 @@ impl<'a> Module<'a> {
                 output.section(&DataCountSection { count });
             } else if is(SectionId::Code) {
                 let (hints, code) = self.encode_code()?;
-                output.section(&hints).section(&code);
+                // Engines read only the first such section, and a later edit may add its own.
+                if !hints.is_empty() {
+                    output.section(&hints);
+                }
+                output.section(&code);
             } else if is(SectionId::Data) {
                 let mut data = DataSection::new();
                 for (address, bytes) in &self.data {

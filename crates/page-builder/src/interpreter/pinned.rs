@@ -15,13 +15,24 @@ pub(super) const TRAMPOLINE: u32 = 5210;
 /// The index of `genrand_uint32`, which the function behind `random.random` calls twice.
 pub(super) const NEXT_RANDOM_WORD: u32 = 6229;
 
+/// The index of the function that `PyGC_Collect` calls.
+pub(super) const COLLECT: u32 = 4216;
+
+/// The index of the function in the `PyMethodDef` of `sum`.
+pub(super) const SUM: u32 = 3780;
+
+/// The name of CPython's bytecode interpreter.
+pub(super) const EVALUATE: &str = "_PyEval_EvalFrameDefault";
+
 /// The table slot of `code_dealloc`, which `PyCode_Type` has as its `tp_dealloc`.
 pub(super) const FREE_CODE_SLOT: u32 = 401;
 
-/// The interpreter's local variables at its `br_table`.
+/// The interpreter's parameters, and its local variables between two instructions.
 pub(super) mod locals {
     pub(in crate::interpreter) const THREAD: u32 = 0;
     pub(in crate::interpreter) const FRAME: u32 = 1;
+    /// Only in the prologue.
+    pub(in crate::interpreter) const THROW_FLAG: u32 = 2;
     pub(in crate::interpreter) const NEXT_INSTRUCTION: u32 = 3;
     pub(in crate::interpreter) const STACK_END: u32 = 4;
     pub(in crate::interpreter) const ARGUMENT: u32 = 6;
@@ -29,9 +40,15 @@ pub(super) mod locals {
     pub(in crate::interpreter) const OPCODE: u32 = 11;
 }
 
-/// The instructions that compute that table's index from `OPCODE`.
+/// The instructions that compute the index of its `br_table` from `OPCODE`.
 pub(super) const INDEX_INSTRUCTIONS: usize = 5;
 
-/// The offsets of `Thread::current_frame` and `Frame::stack_end` in the crate's `cpython.rs`.
+/// Offsets in `Thread` of the crate's `cpython.rs`.
+pub(super) const RECURSION_REMAINING: u64 = 32;
 pub(super) const CURRENT_FRAME: u64 = 52;
+/// The offset of the thread's `c_stack_soft_limit`, which every recursion check reads.
+pub(super) const STACK_LIMIT: u64 = 712;
+
+/// Offsets in `Frame` of that file.
+pub(super) const INSTRUCTION: u64 = 28;
 pub(super) const STACK_END: u64 = 32;

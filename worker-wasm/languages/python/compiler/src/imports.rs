@@ -2,7 +2,7 @@
 
 use wasm_encoder::ValType::{self, F64, I32, I64};
 
-/// The index of the global that `pauses.mjs` describes.
+/// The index of the global that the page builder's `pauses.rs` describes.
 pub(crate) const PAUSE_COUNTDOWN: u32 = 0;
 
 /// The imported functions, in the order of `IMPORTS`.

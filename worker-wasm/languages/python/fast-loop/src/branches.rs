@@ -10,7 +10,7 @@ use crate::opcodes::{self, units};
 use crate::references::{exactly, require};
 use crate::sequences::Sequence;
 
-// The linker replaces these with the module's global `pause_countdown`, which `pauses.mjs` describes.
+// The linker replaces these with the module's global `pause_countdown`, which its `pauses.rs` describes.
 #[link(wasm_import_module = "linker")]
 unsafe extern "C" {
     fn get_pause_countdown() -> u32;

@@ -27,7 +27,7 @@ const STRIKE_FAILURES: u8 = 16;
 /// Longer functions are never inlined.
 const MAX_INLINED_UNITS: usize = 160;
 
-/// The size of the table in `guard.mjs`. Its first slot has the function of `compiler.js`.
+/// The size of the table that the page builder adds. Its first slot has the function of `compiler.js`.
 const SLOTS: usize = 2048;
 /// The limit for all modules together. An engine's machine code takes several times as much.
 const MAX_MODULE_BYTES: usize = 8 << 20;

@@ -31,7 +31,7 @@ unsafe extern "C" {
     fn PyNumber_Add(left: *mut Object, right: *mut Object) -> *mut Object;
     fn PyObject_GetIter(iterable: *mut Object) -> *mut Object;
     fn PyUnicode_EqualToUTF8(text: *mut Object, other: *const c_char) -> i32;
-    /// `internals.mjs` adds it.
+    /// The page builder's `internals.rs` adds it.
     fn sum_of_iterator(
         module: *mut Object,
         arguments: *const *mut Object,
