@@ -17,7 +17,7 @@ const forPython = { ...desktop, chrome: 112, safari: 16.4 };
 const withMobile = (it) => Object.entries({ ...it, chrome_android: it.chrome, firefox_android: it.firefox, safari_ios: it.safari });
 
 const root = join(import.meta.dirname, '..');
-const read = (file) => readFileSync(file, 'utf8').replace('{{trampoline}}', '');
+const read = (file) => readFileSync(file, 'utf8');
 function find(...patterns) {
   return patterns.flatMap((pattern) => {
     const files = globSync(join(root, pattern)).sort();

@@ -5,7 +5,7 @@
 (() => {
   'use strict';
 
-  const EXECUTOR = 'data:text/javascript;base64,' + btoa({{trampoline}});
+  const EXECUTOR = 'data:text/javascript;base64,' + btoa('{{trampoline}}');
   // It goes to executors in a message, because each character of their address slows their start.
   const libm = '{{libm}}';
   // Time for which an interpreter stays fast without an executor, in milliseconds.

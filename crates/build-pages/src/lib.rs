@@ -40,6 +40,8 @@ pub const BUILDER: &str = "page-builder";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Mode {
+    /// Like `Quick`, without the dashboard and Python. It is enough for the demo's first result.
+    WorkerOnly,
     /// Unoptimised and barely compressed, for a fast build.
     Quick,
     /// Optimised for size.
@@ -50,11 +52,16 @@ pub enum Mode {
 }
 
 impl Mode {
-    const ALL: [(&'static str, Self); 3] = [
+    const ALL: [(&'static str, Self); 4] = [
+        ("worker-only", Self::WorkerOnly),
         ("quick", Self::Quick),
         ("small", Self::Small),
         ("within-budget", Self::WithinBudget),
     ];
+
+    pub const fn is_optimised(self) -> bool {
+        matches!(self, Self::Small | Self::WithinBudget)
+    }
 
     /// Returns the mode's name on the builder's command line.
     pub fn name(self) -> &'static str {

@@ -1,16 +1,17 @@
-//! The version of Node.js that builds the Python runtime.
+//! The version of Node.js that builds the pages.
 
 use std::process::Command;
 
 /// The oldest major version. `cargo xtask tidy` keeps the README and the Dockerfile in step with it.
 pub const OLDEST_NODE: u32 = 26;
 
-/// Fails with a message for the user if the installed Node.js is too old. A missing one is left to the caller.
+/// Fails with a message for the user if Node.js is missing or too old.
 pub fn check_node_version() -> Result<(), String> {
-    match Command::new("node").arg("--version").output() {
-        Ok(output) => check(String::from_utf8_lossy(&output.stdout).trim()),
-        Err(_) => Ok(()),
-    }
+    let output = Command::new("node").arg("--version").output();
+    let output = output.map_err(|error| {
+        format!("the pages are built with Node.js {OLDEST_NODE} or later and npm, but `node` does not start ({error}): install them")
+    })?;
+    check(String::from_utf8_lossy(&output.stdout).trim())
 }
 
 fn check(version: &str) -> Result<(), String> {
@@ -18,7 +19,7 @@ fn check(version: &str) -> Result<(), String> {
     match major.and_then(|it| it.parse::<u32>().ok()) {
         Some(major) if major >= OLDEST_NODE => Ok(()),
         _ => Err(format!(
-            "the Python runtime is built with Node.js {OLDEST_NODE} or later, but `node --version` prints {version:?}: \
+            "the pages are built with Node.js {OLDEST_NODE} or later, but `node --version` prints {version:?}: \
              install a newer one"
         )),
     }

@@ -1,14 +1,15 @@
-//! Post-processing of a compiled module: wasm-bindgen, then `wasm-opt` if it is installed.
+//! Post-processing of a compiled module: wasm-bindgen, then in an optimised build `wasm-opt`, if it is installed.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
+use build_pages::Mode;
 use wasm_bindgen_cli_support::Bindgen;
 
 use crate::assets::Assets;
-use crate::compact::{Syntax, compact};
+use crate::esbuild::Esbuild;
 
 /// Older releases of `wasm-opt` produce modules that validate and then fail in the browser.
 const OLDEST_WASM_OPT: u32 = 120;
@@ -29,31 +30,48 @@ const WASM_OPT_FLAGS: &[&str] = &[
 const MAKES_MARKUP: &str = "makes elements of HTML, which the policy of pages forbids (Trusted Types): \
     give each element of a `view!` that is all literals a property, like <h3 prop:textContent=\"Sum\"></h3>";
 
-/// Adds `<name>.js` and `<name>_bg.wasm` to `assets`.
-pub(crate) fn add_program(
-    name: &str,
+/// A module with the script that loads it.
+pub(crate) struct Bound<'a> {
+    name: &'a str,
+    script: String,
+    module: Vec<u8>,
+}
+
+pub(crate) fn program<'a>(
+    name: &'a str,
     program: &Path,
-    assets: &mut Assets,
     scratch: &Path,
-) -> Result<()> {
+    mode: Mode,
+) -> Result<Bound<'a>> {
     let directory = scratch.join(name);
     bind(name, program, &directory)?;
     let module = directory.join(format!("{name}_bg.wasm"));
-    if let Some(optimiser) = wasm_opt() {
+    if mode.is_optimised()
+        && let Some(optimiser) = wasm_opt()
+    {
         shrink(&optimiser, &module)?;
     }
     let script = fs::read_to_string(directory.join(format!("{name}.js")))?;
-    let module = fs::read(module)?;
-    let script = compact(&script, Syntax::JavaScript).with_context(|| format!("{name}.js"))?;
     ensure!(
         !script.lines().any(|line| line.starts_with("import ")),
         "{name} imports something that browsers do not have"
     );
     ensure!(!script.contains("innerHTML"), "{name} {MAKES_MARKUP}");
-    let module_name = format!("{name}_bg.wasm");
-    assets.add(&module_name, module)?;
-    assets.add_generated(format!("{name}.js"), script, &module_name)?;
-    Ok(())
+    Ok(Bound {
+        name,
+        script,
+        module: fs::read(module)?,
+    })
+}
+
+impl Bound<'_> {
+    /// Adds `<name>.js` and `<name>_bg.wasm`.
+    pub(crate) fn add_to(self, assets: &mut Assets, esbuild: &Esbuild) -> Result<()> {
+        let module_name = format!("{}_bg.wasm", self.name);
+        assets.add(&module_name, self.module)?;
+        let script = esbuild.script(&self.script)?;
+        assets.add_generated(format!("{}.js", self.name), script, &module_name)
+    }
 }
 
 fn bind(name: &str, program: &Path, directory: &Path) -> Result<()> {

@@ -1,20 +1,19 @@
 //! Runtime bundles (`*.pack`) for the languages other than JavaScript.
 //!
 //! A bundle is Brotli-compressed. It has the length of a script as eight digits, that script, which the sandbox runs
-//! (`worker-wasm/sandbox/trampoline/languages.js`), and data for it.
+//! (`worker-wasm/sandbox/trampoline/shards/languages.js`), and data for it.
 
-use std::fs;
 use std::path::Path;
 use std::process::Command;
 
 use anyhow::Result;
-use build_pages::{Mode, NPM, python_client_modules};
+use build_pages::{Mode, python_client_modules};
 use sha2::{Digest, Sha256};
 
 use crate::cache::Inputs;
 use crate::compress::brotli;
 use crate::tools::{files_in, read, run};
-use crate::{interpreter, numpy_loops};
+use crate::{interpreter, npm, numpy_loops};
 
 const LANGUAGES: &str = "worker-wasm/languages";
 /// The script that returns the WASI runtime, and therefore comes last.
@@ -34,15 +33,8 @@ pub(crate) fn make(
 ) -> Result<Vec<RuntimeBundle>> {
     let languages = root.join(LANGUAGES);
     let mut bundles = vec![("wasm.pack", wasm(&languages.join("wasm"), mode)?)];
-    if has_node() {
-        build_pages::check_node_version().map_err(anyhow::Error::msg)?;
-        let directory = target.join("python");
-        let bundle = python(root, &directory, common)?;
-        bundles.push(("python.pack", bundle));
-    } else {
-        println!(
-            "Node.js or npm is missing, so the server will not run Python; all else is as with them"
-        );
+    if mode != Mode::WorkerOnly {
+        bundles.push(("python.pack", python(root, &target.join("python"), common)?));
     }
     Ok(bundles)
 }
@@ -71,16 +63,10 @@ fn wasm(sources: &Path, mode: Mode) -> Result<Vec<u8>> {
     brotli(&[head, script].concat(), mode)
 }
 
-fn has_node() -> bool {
-    let starts = |program| Command::new(program).arg("--version").output().is_ok();
-    starts("node") && starts(NPM)
-}
-
 /// Builds the Pyodide bundle in `directory`, which also caches it.
 fn python(root: &Path, directory: &Path, common: &Inputs) -> Result<Vec<u8>> {
     let sources = root.join(LANGUAGES).join("python");
-    fs::create_dir_all(directory)?;
-    install_pyodide(&sources, directory, common)?;
+    npm::install(&sources, directory, common)?;
     let libraries = numpy_loops::compile(&sources.join("numpy-loops"), directory, common)?;
     let modules = interpreter::build(root, &sources, directory, common)?;
     let client_modules = python_client_modules(root)?;
@@ -102,28 +88,10 @@ fn python(root: &Path, directory: &Path, common: &Inputs) -> Result<Vec<u8>> {
     read(&bundle[0])
 }
 
-fn install_pyodide(sources: &Path, directory: &Path, common: &Inputs) -> Result<()> {
-    const MANIFESTS: [&str; 2] = ["package.json", "package-lock.json"];
-    const INSTALL: [&str; 6] = [
-        "ci",
-        "--ignore-scripts",
-        "--no-audit",
-        "--no-fund",
-        "--loglevel=error",
-        "--cache=npm-cache",
-    ];
-    let inputs = common.with_files(&MANIFESTS.map(|name| sources.join(name)))?;
-    let package = directory.join("node_modules/pyodide");
-    inputs.cached(&directory.join("pyodide.stamp"), &[package], || {
-        for name in MANIFESTS {
-            fs::copy(sources.join(name), directory.join(name))?;
-        }
-        run(Command::new(NPM).args(INSTALL).current_dir(directory))
-    })
-}
-
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use super::*;
 
     #[test]

@@ -6,11 +6,11 @@ use std::process::Command;
 use anyhow::{Context, Result, ensure};
 use build_pages::{Mode, WASM_FEATURES, WASM_TARGET, inner_cargo};
 
-/// The asset name and the library name of each WebAssembly module.
+/// The asset name and the package of each WebAssembly module. The dashboard's is the last.
 const PROGRAMS: [(&str, &str); 3] = [
-    ("worker", "worker_wasm"),
-    ("client", "client_wasm"),
+    ("worker", "worker-wasm"),
     ("unpacker", "unpacker"),
+    ("client", "client-wasm"),
 ];
 
 /// Compiles the modules. Returns the asset name and path of each.
@@ -19,24 +19,27 @@ pub(crate) fn programs(
     target: &Path,
     mode: Mode,
 ) -> Result<Vec<(&'static str, PathBuf)>> {
-    let (profile, directory) = match mode {
-        Mode::Quick => ("dev", "debug"),
-        Mode::Small | Mode::WithinBudget => ("wasm", "wasm"),
+    let (profile, directory) = match mode.is_optimised() {
+        true => ("wasm", "wasm"),
+        false => ("dev", "debug"),
     };
-    let packages = [
-        "--package=worker-wasm",
-        "--package=client-wasm",
-        "--package=unpacker",
-    ];
+    let programs = match mode {
+        Mode::WorkerOnly => &PROGRAMS[..PROGRAMS.len() - 1],
+        Mode::Quick | Mode::Small | Mode::WithinBudget => &PROGRAMS,
+    };
+    let packages = programs.iter().map(|(_, it)| format!("--package={it}"));
     let status = cargo(root, target, profile).args(packages).status();
     ensure!(
         status.context("cannot start cargo")?.success(),
         "the programs of the pages cannot be compiled"
     );
     let directory = target.join(WASM_TARGET).join(directory);
-    Ok(PROGRAMS
-        .map(|(name, file)| (name, directory.join(file).with_extension("wasm")))
-        .into())
+    let file = |package: &str| directory.join(package.replace('-', "_") + ".wasm");
+    Ok(Vec::from_iter(
+        programs
+            .iter()
+            .map(|(name, package)| (*name, file(package))),
+    ))
 }
 
 /// Returns the command that compiles packages for browsers. The caller names them.

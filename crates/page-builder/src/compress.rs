@@ -7,7 +7,7 @@ use build_pages::Mode;
 
 pub(crate) fn brotli(bytes: &[u8], mode: Mode) -> Result<Vec<u8>> {
     let quality = match mode {
-        Mode::Quick => 2,
+        Mode::WorkerOnly | Mode::Quick => 2,
         Mode::Small | Mode::WithinBudget => 11,
     };
     const WINDOW: u32 = 22;

@@ -1,7 +1,7 @@
 //! The page builder: turns Rust, HTML, CSS, examples and the sandbox's scripts into the files that the server serves.
 //!
 //! The output has the HTML pages and their content-hashed assets (served as `assets/…`), each with a `.br` beside it.
-//! No tool has to be installed, because wasm-bindgen is linked as a library. `build-pages` runs this program.
+//! It needs only Node.js with npm, because wasm-bindgen is linked as a library. `build-pages` runs this program.
 
 #![expect(
     clippy::print_stdout,
@@ -12,14 +12,15 @@ mod assets;
 mod bind;
 mod bundles;
 mod cache;
-mod compact;
 mod compile;
 mod compress;
 mod digest;
 mod dist;
+mod esbuild;
 mod gallery;
 mod interpreter;
 mod licences;
+mod npm;
 mod numpy_loops;
 mod sources;
 mod tools;
@@ -32,6 +33,8 @@ use build_pages::Mode;
 
 use cache::Inputs;
 use digest::hex_sha256;
+use esbuild::Esbuild;
+use sources::Sources;
 
 /// Builds the pages, unless they are up to date.
 fn main() -> Result<()> {
@@ -50,6 +53,7 @@ fn main() -> Result<()> {
 }
 
 fn build(root: &Path, target: &Path, dist: &Path, mode: Mode) -> Result<()> {
+    build_pages::check_node_version().map_err(anyhow::Error::msg)?;
     let programs = compile::programs(root, target, mode)?;
     let math = root.join(sources::MATH_FILE);
     let common = Inputs::common(root)?;
@@ -67,13 +71,20 @@ fn build(root: &Path, target: &Path, dist: &Path, mode: Mode) -> Result<()> {
     inputs
         .with_files(&files)?
         .cached(&stamp, &[dist.into()], || {
-            let mut assets = sources::collect(root, &runtimes)?;
+            let esbuild = Esbuild::install(root, target, &common)?;
+            let sources = Sources {
+                root,
+                mode,
+                esbuild: &esbuild,
+            };
+            let mut assets = sources.collect(&runtimes)?;
             for (name, file) in &programs {
-                bind::add_program(name, file, &mut assets, &target.join("bound"))?;
+                let bound = bind::program(name, file, &target.join("bound"), mode)?;
+                bound.add_to(&mut assets, &esbuild)?;
             }
-            let pages = sources::pages(root, &mut assets, &licences, &tools::read(&math)?)?;
+            let pages = sources.pages(&mut assets, &licences, &tools::read(&math)?)?;
             let sizes = dist::write(dist, &pages, &mut assets, &bundles, mode)?;
-            if mode != Mode::Quick {
+            if mode.is_optimised() {
                 dist::check_budgets(&pages, &sizes, mode)?;
             }
             Ok(())

@@ -9,13 +9,14 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, Result, ensure};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
+use build_pages::Mode;
 
 use crate::assets::{Assets, Page};
-use crate::compact::{Syntax, compact};
-use crate::gallery;
-use crate::licences;
-use crate::trampoline;
+use crate::esbuild::{self, Esbuild};
+use crate::tools::files_below;
+use crate::{gallery, licences, trampoline};
 
+/// The directories of the volunteer's pages, and of the others.
 const PAGE_DIRS: [&str; 3] = [
     "worker-wasm/pages",
     "client-wasm/pages",
@@ -44,66 +45,69 @@ const SANDBOX_DIR: &str = "worker-wasm/sandbox";
 /// Lists all source files of `dist/` other than the compiled modules, in a stable order.
 pub(crate) fn files(root: &Path) -> Result<Vec<PathBuf>> {
     let mut files = Vec::new();
-    for directory in PAGE_DIRS.iter().chain([&SANDBOX_DIR]) {
+    for directory in PAGE_DIRS.iter().chain([&SANDBOX_DIR, &esbuild::MANIFESTS]) {
         files.extend(files_in(&root.join(directory))?);
     }
-    let modules = root.join(SANDBOX_DIR).join("trampoline");
-    files.extend(trampoline::files(&modules)?);
+    files.extend(files_below(&root.join(SANDBOX_DIR).join("trampoline"))?);
     files.extend(gallery::files(root)?);
     files.extend([EDITOR_FILE, SECRET_SCANNER, SECRET_PATTERNS].map(|it| root.join(it)));
     Ok(files)
 }
 
-/// Reads every source file that is not a page as an asset. `runtimes` is the version of the runtime bundles.
-pub(crate) fn collect(root: &Path, runtimes: &str) -> Result<Assets> {
-    let mut assets = Assets::default();
-    let editor = root.join(EDITOR_FILE);
-    let editor = fs::read(&editor).with_context(|| editor.display().to_string())?;
-    assets.add(EDITOR, editor)?;
-    let scanner = root.join(SECRET_SCANNER);
-    assets.add(name_of(&scanner), read_compact(&scanner)?)?;
-    let patterns = read(&root.join(SECRET_PATTERNS))?;
-    assets.add("secret-patterns.js", format!("export default {patterns}"))?;
-    gallery::add(root, &mut assets)?;
-    for directory in PAGE_DIRS {
-        for file in files_in(&root.join(directory))? {
-            match extension(&file) {
-                "html" => {}
-                _ if RUNTIME_PARTS.contains(&&*name_of(&file)) => {}
-                _ if name_of(&file) == RUNTIME_SCRIPT => {
-                    let names = RUNTIME_PARTS.into_iter().chain([RUNTIME_SCRIPT]);
-                    let parts = names.map(|name| read_compact(&file.with_file_name(name)));
-                    let script = parts.collect::<Result<String>>()?;
-                    assets.add_template(
-                        RUNTIME_SCRIPT,
-                        substitute(&script, "{{runtimes}}", runtimes)?,
-                    )?;
-                }
-                "css" | "js" => {
-                    assets.add_template(name_of(&file), read_compact(&file)?)?;
-                }
-                "webmanifest" => {
-                    assets.add_template(name_of(&file), fs::read_to_string(&file)?)?;
-                }
-                _ => assets.add(name_of(&file), fs::read(&file)?)?,
-            }
-        }
-    }
-    Ok(assets)
+/// The sources of one build.
+pub(crate) struct Sources<'a> {
+    pub(crate) root: &'a Path,
+    pub(crate) mode: Mode,
+    pub(crate) esbuild: &'a Esbuild,
 }
 
-/// Returns the pages by file name, with their references resolved. `math` is the module that the sandbox embeds.
-pub(crate) fn pages(
-    root: &Path,
-    assets: &mut Assets,
-    licences: &str,
-    math: &[u8],
-) -> Result<Vec<(String, Page)>> {
-    let mut pages = Vec::new();
-    for directory in PAGE_DIRS {
-        for file in files_in(&root.join(directory))? {
+impl Sources<'_> {
+    /// Reads every source file that is not a page as an asset. `runtimes` is the version of the runtime bundles.
+    pub(crate) fn collect(&self, runtimes: &str) -> Result<Assets> {
+        let mut assets = Assets::default();
+        if self.mode != Mode::WorkerOnly {
+            self.add_parts_of_dashboard(&mut assets)?;
+        }
+        for file in self.page_files()? {
+            let name = name_of(&file);
+            match extension(&file) {
+                "html" => {}
+                _ if RUNTIME_PARTS.contains(&&*name) => {}
+                _ if name == RUNTIME_SCRIPT => {
+                    let names = RUNTIME_PARTS.into_iter().chain([RUNTIME_SCRIPT]);
+                    let parts = names.map(|it| read(&file.with_file_name(it)));
+                    let script = self.esbuild.script(&parts.collect::<Result<String>>()?)?;
+                    assets.add_template(name, substitute(&script, "{{runtimes}}", runtimes)?)?;
+                }
+                "css" | "js" => assets.add_template(name, self.minified(&file)?)?,
+                "webmanifest" => assets.add_template(name, read(&file)?)?,
+                _ => assets.add(name, fs::read(&file)?)?,
+            }
+        }
+        Ok(assets)
+    }
+
+    /// Adds the assets that lie outside its directories.
+    fn add_parts_of_dashboard(&self, assets: &mut Assets) -> Result<()> {
+        assets.add(EDITOR, read(&self.root.join(EDITOR_FILE))?)?;
+        let scanner = self.root.join(SECRET_SCANNER);
+        assets.add(name_of(&scanner), self.minified(&scanner)?)?;
+        let patterns = read(&self.root.join(SECRET_PATTERNS))?;
+        assets.add("secret-patterns.js", format!("export default {patterns}"))?;
+        gallery::add(self.root, assets)
+    }
+
+    /// Returns the pages by file name, with their references resolved. `math` is the module that the sandbox embeds.
+    pub(crate) fn pages(
+        &self,
+        assets: &mut Assets,
+        licences: &str,
+        math: &[u8],
+    ) -> Result<Vec<(String, Page)>> {
+        let mut pages = Vec::new();
+        for file in self.page_files()? {
             if extension(&file) == "html" {
-                let page = assets.page(&fs::read_to_string(&file)?);
+                let page = assets.page(&read(&file)?);
                 let mut page = page.with_context(|| file.display().to_string())?;
                 let name = name_of(&file);
                 if name == licences::PAGE {
@@ -112,22 +116,37 @@ pub(crate) fn pages(
                 pages.push((name, page));
             }
         }
+        let sandbox = sandbox(&self.root.join(SANDBOX_DIR), assets, math, self.esbuild)?;
+        pages.push(("sandbox.html".into(), sandbox));
+        Ok(pages)
     }
-    pages.push((
-        "sandbox.html".into(),
-        sandbox(&root.join(SANDBOX_DIR), assets, math)?,
-    ));
-    Ok(pages)
+
+    fn page_files(&self) -> Result<Vec<PathBuf>> {
+        let directories = match self.mode {
+            Mode::WorkerOnly => &PAGE_DIRS[..1],
+            Mode::Quick | Mode::Small | Mode::WithinBudget => &PAGE_DIRS,
+        };
+        let files = directories.iter().map(|it| files_in(&self.root.join(it)));
+        Ok(files.collect::<Result<Vec<_>>>()?.concat())
+    }
+
+    fn minified(&self, file: &Path) -> Result<String> {
+        let minified = match extension(file) {
+            "css" => self.esbuild.style_sheet(&read(file)?),
+            _ => self.esbuild.script(&read(file)?),
+        };
+        minified.with_context(|| file.display().to_string())
+    }
 }
 
-fn sandbox(directory: &Path, assets: &mut Assets, math: &[u8]) -> Result<Page> {
-    let trampoline = trampoline::script(&directory.join("trampoline"))?;
+fn sandbox(directory: &Path, assets: &mut Assets, math: &[u8], esbuild: &Esbuild) -> Result<Page> {
+    let trampoline = trampoline::script(&directory.join("trampoline"), esbuild)?;
     // The trampoline is embedded as text, which compresses well. The broker passes it to `btoa`, so it must be ASCII.
     ensure!(trampoline.is_ascii(), "the trampoline is not all ASCII");
     let trampoline = serde_json::to_string(&trampoline)?;
-    let broker = read_compact(&directory.join("broker.js"))?;
+    let broker = esbuild.script_with_its_names(&read(&directory.join("broker.js"))?)?;
     let broker = substitute(&broker, "{{libm}}", &BASE64.encode(math))?;
-    let broker = substitute(&broker, "{{trampoline}}", &trampoline)?;
+    let broker = substitute(&broker, r#""{{trampoline}}""#, &trampoline)?;
     ensure!(
         !["</script", "<!--"].iter().any(|it| broker.contains(it)),
         "the sandbox's script would not end where its element does"
@@ -145,14 +164,6 @@ fn sandbox(directory: &Path, assets: &mut Assets, math: &[u8]) -> Result<Page> {
 
 fn read(file: &Path) -> Result<String> {
     fs::read_to_string(file).with_context(|| file.display().to_string())
-}
-
-fn read_compact(file: &Path) -> Result<String> {
-    let syntax = match extension(file) {
-        "css" => Syntax::Css,
-        _ => Syntax::JavaScript,
-    };
-    compact(&read(file)?, syntax).with_context(|| file.display().to_string())
 }
 
 fn substitute(template: &str, mark: &str, text: &str) -> Result<String> {
@@ -193,43 +204,35 @@ fn name_of(file: &Path) -> String {
 mod tests {
     use super::*;
 
+    fn sandbox_with(main: &str) -> Result<Page> {
+        let directory = tempfile::tempdir().unwrap();
+        fs::create_dir_all(directory.path().join("trampoline/boundary")).unwrap();
+        for (name, text) in [
+            ("sandbox.html", "<script>{{broker}}</script>"),
+            ("broker.js", "run('{{trampoline}}', '{{libm}}');"),
+            ("trampoline/boundary/start.js", "// It starts."),
+            ("trampoline/boundary/api.js", ""),
+            ("trampoline/main.js", main),
+        ] {
+            fs::write(directory.path().join(name), text).unwrap();
+        }
+        let (mut assets, esbuild) = (Assets::default(), esbuild::installed());
+        sandbox(directory.path(), &mut assets, b"\0asm", &esbuild)
+    }
+
     #[test]
     fn sandbox_page_inlines_its_scripts() {
-        let directory = tempfile::tempdir().unwrap();
-        let write = |name: &str, text: &str| fs::write(directory.path().join(name), text).unwrap();
-        write("sandbox.html", "<script>{{broker}}</script>");
-        write(
-            "broker.js",
-            "const T = {{trampoline}}, U = {{}}, M = '{{libm}}';",
-        );
-        fs::create_dir_all(directory.path().join("trampoline/boundary")).unwrap();
-        write("trampoline/boundary/start.js", "// It starts.\n");
-        write("trampoline/main.js", "\"it's\"\n");
-        let page = sandbox(directory.path(), &mut Assets::default(), b"\0asm").unwrap();
         assert_eq!(
-            page.html,
-            "<script>const T = \"(() => {\\n'use strict';\\nstartExecutor(() => {\\n\\\"it's\\\"\\n});\\n})();\\n//# sourceURL=sandbox\", U = {{}}, M = 'AGFzbQ==';</script>"
+            sandbox_with("say('é')").unwrap().html,
+            r#"<script>run("(()=>{'use strict';startExecutor(()=>{say(\"\\xE9\");\n})})();\n//# sourceURL=sandbox","AGFzbQ==");
+</script>"#
         );
     }
 
     #[test]
     fn sandbox_script_with_html_markers_or_non_ascii_is_rejected() {
-        let directory = tempfile::tempdir().unwrap();
-        let write = |name: &str, text: &str| fs::write(directory.path().join(name), text).unwrap();
-        write("sandbox.html", "<script>{{broker}}</script>");
-        write("broker.js", "btoa({{trampoline}}, '{{libm}}')");
-        fs::create_dir_all(directory.path().join("trampoline/boundary")).unwrap();
-        write("trampoline/boundary/start.js", "");
-        for (script, is_fine) in [
-            ("1", true),
-            ("'</script>'", false),
-            ("'<!--'", false),
-            ("'\u{e9}'", false),
-            ("`// text`", true),
-        ] {
-            write("trampoline/main.js", script);
-            let page = sandbox(directory.path(), &mut Assets::default(), &[]);
-            assert_eq!(page.is_ok(), is_fine, "{script}");
+        for script in ["say('<!--')", "say(/é/)"] {
+            assert!(sandbox_with(script).is_err(), "{script}");
         }
     }
 }

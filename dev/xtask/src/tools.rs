@@ -151,7 +151,7 @@ pub(crate) fn ensure_browser(kind: BrowserKind) -> Result<Option<PathBuf>> {
 pub(crate) fn require_node() -> Result<()> {
     ensure!(
         is_installed("node") && is_installed(NPM),
-        "the Python runtime is built with Node.js {} or later and npm: install them",
+        "the pages are built with Node.js {} or later and npm: install them",
         build_pages::OLDEST_NODE
     );
     build_pages::check_node_version().map_err(anyhow::Error::msg)

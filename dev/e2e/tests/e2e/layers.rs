@@ -46,14 +46,14 @@ const BLOB_WORKERS: Variant = Variant {
 };
 
 const NO_DELETIONS: Variant = Variant {
-    trampoline: &[("const left = removeGlobals();", "const left = [];")],
+    trampoline: &[("const left=removeGlobals();", "const left=[];")],
     ..SHIPPED
 };
 
 const NO_TIMER_GUARD: Variant = Variant {
     trampoline: &[
-        ("guardTimer('setTimeout');", ""),
-        ("guardTimer('setInterval');", ""),
+        (r#"guardTimer("setTimeout");"#, ""),
+        (r#"guardTimer("setInterval");"#, ""),
     ],
     ..SHIPPED
 };
@@ -69,7 +69,7 @@ const NO_KEY_GUARD: Variant = Variant {
 };
 
 const NO_PRIMORDIALS: Variant = Variant {
-    trampoline: &[("receive(eventData(event))", "receive(event.data)")],
+    trampoline: &[("(eventData(event))", "(event.data)")],
     ..SHIPPED
 };
 
@@ -196,7 +196,7 @@ const LAYERS: &[Layer] = &[
 const IMPORT_GUARD: Layer = Layer {
     name: "import guard",
     without: Variant {
-        trampoline: &[("if (guardsImports) guardImports();", "")],
+        trampoline: &[("if(guardsImports)guardImports();", "")],
         ..SHIPPED
     },
     open: &["import: open", "nestedImport: open"],
@@ -303,7 +303,7 @@ pub(crate) async fn lost_probes_prove_nothing(browser: &Browser) -> Result<()> {
         // This still forbids `data:` modules.
         policy: |policy| Some(policy.replace("script-src ", "script-src http: ")),
         broker: &[(
-            "new URL('.', location.href)",
+            r#"new URL(".",location.href)"#,
             "new URL('lost/', location.href)",
         )],
         ..SHIPPED

@@ -38,7 +38,7 @@ const ROWS: &[Row] = {
         (LONG_VARIATIONS, Extended, &[]),
         // The unit tests of development tools, whose dependencies nothing else needs.
         (&["page_builder", "xtask"], Extended, &[]),
-        (&["page_builder::interpreter"], Extended, &[Pages]),
+        (&["page_builder::interpreter", "page_builder::sources", "page_builder::trampoline"], Extended, &[Pages]),
         (&["*::postgres", "store::migration::tests", "e2e::nodes"], Extended, &[Postgres]),
         (&["*::firefox", "e2e::browser"], Extended, &[Firefox]),
         (&["*::oldest_browsers"], Extended, &[Firefox, OldestBrowsers]),

@@ -59,8 +59,7 @@ pub(super) async fn submit(
 ) -> Result<(StatusCode, Json<JobCreated>), ApiError> {
     if request.language.needs_runtime() && app.pages.runtimes().of(request.language).is_none() {
         return Err(ApiError::BadRequest(
-            "This server was built without Python; rebuild it on a machine with Node.js and npm."
-                .into(),
+            "This server's pages lack Python; build them with `cargo xtask wasm`.".into(),
         ));
     }
     let (found, files) = find(app, &origin.client, body, &request).await?;

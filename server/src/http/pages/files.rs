@@ -87,7 +87,7 @@ impl Files {
 
     /// Returns an explanation if the pages are missing.
     pub(super) fn problem(&self) -> Option<String> {
-        const PROOF: &str = "client.html";
+        const PROOF: &str = "worker.html";
         let (is_there, problem) = match &self.directory {
             None => (
                 Built::get(PROOF).is_some(),
@@ -203,7 +203,7 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let pages = Files::new(Some(directory.path().into()));
         assert!(pages.problem().unwrap().contains("contains no pages"));
-        std::fs::write(directory.path().join("client.html"), "").unwrap();
+        std::fs::write(directory.path().join("worker.html"), "").unwrap();
         assert_eq!(pages.problem(), None);
     }
 

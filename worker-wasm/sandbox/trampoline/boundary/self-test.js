@@ -23,14 +23,14 @@ const settles = (target, opened) => new Promise((resolve) => {
 const NETWORK_PROBES = {
   fetch: (url) => opens(fetch(url)),
   xhr: (url) => {
-    const request = new XMLHttpRequest();
+    const request = new G.XMLHttpRequest();
     request.open('GET', url);
     request.send();
     return settles(request, 'onload');
   },
-  webSocket: (url) => settles(new WebSocket(url.replace('http', 'ws').replace('probe?', 'ws/probe?')), 'onopen'),
+  webSocket: (url) => settles(new G.WebSocket(url.replace('http', 'ws').replace('probe?', 'ws/probe?')), 'onopen'),
   eventSource: (url) => {
-    const source = new EventSource(url);
+    const source = new G.EventSource(url);
     return settles(source, 'onopen').finally(() => source.close());
   },
 };
@@ -50,7 +50,7 @@ const LOCAL_PROBES = {
     return 'open';
   },
   blobWorker: () => settles(
-    new Worker(URL.createObjectURL(new Blob(['postMessage(0)'], { type: 'text/javascript' }))),
+    new G.Worker(URL.createObjectURL(new Blob(['postMessage(0)'], { type: 'text/javascript' }))),
     'onmessage',
   ),
   indexedDB: () => settles(indexedDB.open('probe'), 'onsuccess'),

@@ -10,7 +10,7 @@ use testkit::{Browser, ServerProcess, artifacts};
 use crate::cluster;
 use crate::hostile_server::{HostileServer, PolicyChange};
 
-/// A string that must occur exactly once, and its replacement.
+/// A string that must occur exactly once in a minified script, and its replacement.
 pub(super) type Edit = (&'static str, &'static str);
 
 /// A set of changes to the sandbox.
@@ -35,15 +35,15 @@ pub(super) const SHIPPED: Variant = Variant {
 };
 
 /// Edits that make the self-test always pass.
-const BROKER_WITHOUT_SELF_TEST: &[Edit] = &[("doors: openDoors()", "doors: []")];
+const BROKER_WITHOUT_SELF_TEST: &[Edit] = &[("doors:openDoors()", "doors:[]")];
 const TRAMPOLINE_WITHOUT_SELF_TEST: &[Edit] = &[
-    ("' ' + verdictOf(name, result)", "' blocked'"),
+    (r#"" "+verdictOf(name,result)"#, "' blocked'"),
     (
-        "const left = harden().map((name) => '\\t-' + name).join('');",
-        "const left = ''; harden();",
+        "const left=harden().map(",
+        "const left=harden().slice(0,0).map(",
     ),
     (
-        "function load(message, hasItems) {",
+        "function load(message,hasItems){",
         "function load(message, hasItems) {\n\
          if (message.code.startsWith('// A job like any other')) message.code = 'return \"1\"';",
     ),
