@@ -75,11 +75,11 @@ pub(crate) fn for_tests() -> Result<()> {
 }
 
 /// Builds the pages and both programs in the least time, into `target/debug`.
-pub(crate) fn for_demo() -> Result<()> {
+pub(crate) fn for_demo(pages: Mode) -> Result<()> {
     let mut cargo = tools::cargo_build(&PROGRAMS)?;
     // Optimising SQLite pays off only in tests.
     cargo.arg("--config=profile.dev.package.libsqlite3-sys.opt-level=0");
     tools::step("programs", || {
-        wasm::build_beside(Mode::Quick, || tools::run(&mut cargo))
+        wasm::build_beside(pages, || tools::run(&mut cargo))
     })
 }
