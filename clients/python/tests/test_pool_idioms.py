@@ -10,8 +10,8 @@ import pytest
 from cluster_client import ClusterExecutor, Pool
 
 
-def run(directory, script):
-    command = [sys.executable, "-m", "cluster_client", "run", "--no-hybrid", script]
+def run(directory, script, mode="--no-hybrid"):
+    command = [sys.executable, "-m", "cluster_client", "run", mode, script]
     return subprocess.run(command, cwd=directory, capture_output=True, text=True, timeout=200, check=False)
 
 
@@ -50,3 +50,38 @@ def test_script_imports_its_own_module_that_shadows_a_standard_module(state, tmp
     (tmp_path / "app/main.py").write_text("import calendar; print(calendar.HOLIDAYS)")
     done = run(tmp_path, "app/main.py")
     assert done.stdout == "3\n" and "has the name of a standard module" in done.stderr
+
+
+ANSWERING_OBJECTS = """
+import multiprocessing
+
+class Null:
+    def __call__(self, *args): return self
+    def __getattr__(self, name): return self
+    def __reduce__(self): return Null, ()
+
+class Tree(dict):
+    def __getattr__(self, name): return self.setdefault(name, Tree())
+    def __reduce__(self): return Tree, (), None, None, iter(self.items())
+
+class Solver:
+    monitor = Null()
+    def __repr__(self): return f"Solver({self.monitor is None})"
+
+monitor, settings = Null(), Tree(scale=3)
+
+def solve(number, other):
+    monitor(number), other(number)
+    return number * settings["scale"], sorted(settings), Solver()
+
+if __name__ == "__main__":
+    with multiprocessing.Pool(2) as pool:
+        print(pool.starmap(solve, [(2, Null())]), sorted(settings))
+"""
+
+
+@pytest.mark.parametrize("mode", ["--no-hybrid", "--hybrid"])
+def test_objects_that_answer_every_attribute_travel_unchanged(state, tmp_path, mode):
+    (tmp_path / "script.py").write_text(ANSWERING_OBJECTS)
+    done = run(tmp_path, "script.py", mode)
+    assert done.stdout == "[(6, ['scale'], Solver(False))] ['scale']\n", done.stderr

@@ -144,10 +144,22 @@ def is_python_class(kind: type) -> bool:
     return bool(kind.__flags__ & _HEAP_TYPE) and not is_native
 
 
+def unwrapped(value: object) -> object:
+    """Returns what a chain of decorators has wrapped, which is `value` itself if it is no wrapper.
+
+    Unlike `inspect.unwrap`, this never calls `__getattr__`, which may answer any name, or create it.
+    """
+    for _ in range(sys.getrecursionlimit()):
+        try:
+            value = type(value).__getattribute__(value, "__wrapped__")
+        except Exception:
+            break
+    return value
+
+
 def _only_allocates(new: object) -> bool:
     """Whether a `__new__` does nothing but call the inherited one, apart from its decorators."""
-    while hasattr(new, "__wrapped__"):
-        new = new.__wrapped__
+    new = unwrapped(new)
     if not isinstance(new, types.FunctionType):
         return False
     code = new.__code__

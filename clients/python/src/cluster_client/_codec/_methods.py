@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from . import _registry
+from ._format import unwrapped
 
 HASHING = ("__hash__", "__eq__")
 SHOWING = ("__repr__", "__str__", "__format__", "__lt__", *HASHING)
@@ -31,9 +32,7 @@ def attributes_read(kind: type, methods: tuple[str, ...], *, is_printed: bool = 
     while pending:
         name = pending.pop()
         for member in (vars(base).get(name) for base in kind.__mro__[:-1]):
-            function: Any = getattr(member, "fget", None) or getattr(member, "func", member)
-            while hasattr(function, "__wrapped__"):
-                function = function.__wrapped__
+            function = unwrapped(getattr(member, "fget", None) or getattr(member, "func", member))
             if isinstance(function, types.FunctionType):
                 found = set(_names_in(function.__code__))
                 calls_others = any(type(function.__globals__.get(it)) is types.FunctionType for it in found)

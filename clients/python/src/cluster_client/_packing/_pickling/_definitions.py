@@ -13,7 +13,7 @@ from itertools import chain, islice
 from types import FunctionType, GenericAlias, ModuleType, SimpleNamespace, UnionType
 from typing import Any
 
-from ..._codec._format import fields_of, is_python_class
+from ..._codec._format import fields_of, is_python_class, unwrapped
 from ..._common import _remote
 from ..._errors import CannotTravel
 from . import _libraries, _modules, _source
@@ -204,10 +204,8 @@ def _is_importable(function: FunctionType) -> bool:
 
 def wrapped(value: object) -> FunctionType | None:
     """The caller's function within a wrapper."""
-    original = getattr(value, "__wrapped__", None)
-    while getattr(original, "__wrapped__", None) is not None:
-        original = getattr(original, "__wrapped__")  # noqa: B009
-    if isinstance(original, FunctionType) and _modules.is_own(name_of(original.__globals__)):
+    original = unwrapped(value)
+    if original is not value and isinstance(original, FunctionType) and _modules.is_own(name_of(original.__globals__)):
         return original
     return None
 

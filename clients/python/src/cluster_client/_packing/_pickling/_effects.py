@@ -11,6 +11,7 @@ from functools import lru_cache
 from types import FunctionType, MethodType, ModuleType
 from typing import Any
 
+from ..._codec._format import unwrapped
 from ..._common._filters import parse_quietly
 from . import _names
 
@@ -44,7 +45,7 @@ def writes_state(callee: Any) -> bool:
     is_bound = isinstance(callee, MethodType)
     if is_bound:
         callee = callee.__func__
-    function = inspect.unwrap(callee)
+    function = unwrapped(callee)
     if not isinstance(function, FunctionType):
         return False
     # Helpers in the standard library are not followed, because they only cache what the system supports.

@@ -21,6 +21,7 @@ from functools import cached_property, lru_cache, partial
 from types import CodeType, FunctionType
 from typing import Any, NamedTuple
 
+from ..._codec._format import unwrapped
 from ..._common._annotations import mangled
 from ..._common._filters import compile_quietly, parse_quietly
 from ..._common._remote import REGISTRIES
@@ -545,7 +546,7 @@ def function_of(member: object) -> FunctionType | None:
         member = member.__func__
     if not callable(member) or isinstance(member, type):
         return None
-    function = inspect.unwrap(member)
+    function = unwrapped(member)
     return function if isinstance(function, FunctionType) else None
 
 
