@@ -106,9 +106,7 @@ def test_variable_that_a_library_reads_is_doubted_unless_it_describes_the_machin
     monkeypatch.setenv("MODEL_SCALE", "10")
     monkeypatch.setenv("OMP_NUM_THREADS", "7")
     assert doubts_of(pool.submit(read, "OMP_NUM_THREADS")) == []
-    assert (
-        "uses click, which read the environment variable MODEL_SCALE" in doubts_of(pool.submit(read, "MODEL_SCALE"))[0]
-    )
+    assert "read the environment variable MODEL_SCALE through click" in doubts_of(pool.submit(read, "MODEL_SCALE"))[0]
     assert list(pool.map(read, ["MODEL_SCALE"], env=["MODEL_SCALE"])) == ["10"]
 
 

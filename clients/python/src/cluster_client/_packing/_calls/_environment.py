@@ -115,7 +115,7 @@ class Environment:
         for name, package, value in _unsent_reads(section, self._unsent):
             if value is None or value != os.environ.get(name):
                 yield (
-                    f"uses {package}, which read the environment variable {name}. That is set here but was not sent. "
+                    f"read the environment variable {name} through {package}. That is set here but was not sent. "
                     f'Pass env=["{name}"]'
                 )
 

@@ -233,7 +233,7 @@ class Resolver:
             offer = f"offers only {self._offered[name]}"
         return (
             f"There is no wheel of {wanted} that runs in browsers, and the server {offer}. "
-            "Give the path of a wheel in packages=[…], or do without it"
+            "Build a wheel for Pyodide and give its path in packages=[…], or do without it"
         )
 
     def _demand_dependencies(self, name: str, source: Source) -> None:
