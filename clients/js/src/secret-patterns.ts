@@ -1,7 +1,7 @@
 // A copy of the Python client's `secret_patterns.json`. Some supported browsers cannot import JSON.
 export default {
   "about": "The patterns of the search for secrets, for the command, the dashboard and both clients. docs/dev/SECRETS.md explains each section.",
-  "words": ["pass", "pwd", "secret", "token", "key", "credential", "auth", "_pat"],
+  "words": ["pass", "pwd", "secret", "token", "key", "credential", "auth", "_pat", "_pw"],
   "minLength": 6,
   "columnValues": {
     "file": 10,
@@ -17,8 +17,8 @@ export default {
       "about": "Names that have no other meaning.",
       "value": "any",
       "name": [
-        "(?:passw(?:or)?d|pass_?phrase|_pwd)_?\\d*$",
-        "(?:^|_)(?:db|database|smtp|e?mail|ftp|admin|root|user|proxy|mysql|pg|redis)_?pass$",
+        "(?:passw(?:or)?d|pass_?phrase|(?:^|_)pwd)_?\\d*$",
+        "(?:^|_)(?:db|database|smtp|e?mail|ftp|admin|root|user|proxy|mysql|pg|redis)_?(?:pass|pw)$",
         "(?:api|secret|access|account|signing|encryption)_?key$",
         "(?:client|app|api|jwt|consumer|session|webhook)_?secret$",
         "(?:api|auth|access|refresh|bearer|bot)_?token$",
@@ -26,11 +26,11 @@ export default {
       ]
     },
     {
-      "about": "Names that also stand for the word of a game, or for a directory.",
+      "about": "Names that also stand for the word of a game, or for a step.",
       "value": "mixed",
       "name": [
         "(?:^|_)secret$",
-        "^(?:pass|pwd)$",
+        "^pass$",
         "(?:^|_)password_(?:prod|production|dev|staging|test)$"
       ]
     },
@@ -87,6 +87,8 @@ export default {
     "quoted": "(?:SecretStr\\()?[br]?(?:\"([^\"\\n]+)(?:\"|$)|'([^'\\n]+)(?:'|$))",
     "line": "([^\\s\"'][^\\s]*) *(?: [#;][^\\n]*)?(?:\\n|$)",
     "rest": "([^\\s\"'][^\\n\"']*?) *(?: [#;][^\\n]*)?(?:\\n|$)",
+    "block": "([^\\s\"'#-][^\\n:]*)(?:\\n|$)",
+    "default": "([^?+}\\n][^}\\n]*)\\}",
     "entry": "([^\\s\"',{}\\[\\]]+) *[,}]",
     "word": "([^\\s\"'&;,`\\x00-\\x1f\\x7f-\\xff]{6,})",
     "element": "([^<\\n]+)</"
@@ -109,7 +111,15 @@ export default {
       "value": "any"
     },
     {
-      "about": "getenv(\"PASSWORD\", \"…\"), which may also be a list of names",
+      "about": "getenv(\"PASSWORD\", \"…\") and settings.get(\"password\", \"…\")",
+      "before": "(?:get|[Ee]nv)\\([\"']$",
+      "separator": "[\"'], *(?:default *= *)?",
+      "literal": "quoted",
+      "code": [],
+      "value": "any"
+    },
+    {
+      "about": "The same in another call, which may also be a list of names",
       "before": "[(\\[][\"']$",
       "separator": "[\"'], *(?:default *= *)?",
       "literal": "quoted",
@@ -122,7 +132,7 @@ export default {
       "separator": "(?:[\"'][)\\]])? *(?:\\|\\||\\?\\?|or) *",
       "literal": "quoted",
       "code": [],
-      "value": "mixed"
+      "value": "any"
     },
     {
       "about": "--password …, also as a list of arguments",
@@ -180,6 +190,22 @@ export default {
       "^[._][a-z]+rc$|^\\.?(?:env|config|credentials|secrets?|settings|s3cfg|boto|dockerfile)$"
     ],
     "forms": [
+      {
+        "about": "A value of YAML on the next line",
+        "before": "^[ -]*[\\w.-]*$",
+        "separator": ": *(?:[>|][+-]? *)?\\n +",
+        "literal": "block",
+        "code": ["reference", "yaml"],
+        "value": "any"
+      },
+      {
+        "about": "The default in ${PASSWORD:-…}",
+        "before": "\\$\\{$",
+        "separator": ":[-=]?",
+        "literal": "default",
+        "code": ["reference"],
+        "value": "any"
+      },
       {
         "about": "A line of YAML, or another line with a colon",
         "before": "^[ #-]*(?:\\w+ )?[\"']?[\\w.-]*$",
