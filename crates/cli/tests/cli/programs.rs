@@ -808,27 +808,16 @@ fn skipped_directory_entries_are_named_and_the_rest_is_processed() {
 #[test]
 fn several_inputs_are_concatenated_in_order_without_the_malformed_one() {
     let directory = tempfile::tempdir().unwrap();
-    for name in ["f.js", "a.csv", "b.csv", "bad.csv", "c.csv"] {
-        fs::write(directory.path().join(name), name).unwrap();
+    for (name, content) in [
+        ("f.js", &b"return item"[..]),
+        ("a.csv", b"name,n\na,1\n"),
+        ("b.csv", b"name;n\r\nb;2\r\n"),
+        ("bad.csv", b"name,n\nbad,3\nZo\xeb,4\n"),
+        ("c.csv", b"name,n\nc,5\n"),
+    ] {
+        fs::write(directory.path().join(name), content).unwrap();
     }
-    // Each file has one item: its content.
-    let last = std::sync::Mutex::new(String::new());
-    let server = Routes::new(move |request| {
-        let mut last = last.lock().unwrap();
-        if request.line.starts_with("put ") {
-            *last = String::from_utf8(request.body.clone()).unwrap();
-        }
-        match request.line.as_str() {
-            line if line.contains("/items?") => {
-                Reply::Json(200, json!({"items": [*last], "next": null}).to_string())
-            }
-            line if line.starts_with("post /api/datasets") && *last == "bad.csv" => Reply::Json(
-                400,
-                r#"{"error":"Line 2 is odd; set --quote none."}"#.into(),
-            ),
-            _ => succeeding(request),
-        }
-    });
+    let server = Routes::new(succeeding);
     let output = cluster(
         &server,
         directory.path(),
@@ -837,15 +826,16 @@ fn several_inputs_are_concatenated_in_order_without_the_malformed_one() {
         ],
     );
     assert_eq!(output.status.code(), Some(4), "{output:?}");
-    assert!(
-        stderr(&output).contains("Cannot read bad.csv: Line 2 is odd; set --quote none.\n"),
-        "{output:?}"
-    );
+    for part in ["Cannot read bad.csv: Line 3", "would garble those in UTF-8"] {
+        assert!(stderr(&output).contains(part), "{output:?}");
+    }
+    let uploads = server.requests("put /api/files/");
     assert_eq!(
-        server.requests("put /api/files/").pop().unwrap().body,
-        b"\"b.csv\"\n\"a.csv\"\n\"c.csv\"\n"
+        Vec::from_iter(uploads.iter().map(|it| str::from_utf8(&it.body).unwrap())),
+        ["{\"name\":\"b\",\"n\":2}\n{\"name\":\"a\",\"n\":1}\n{\"name\":\"c\",\"n\":5}\n"],
+        "each row is sent once"
     );
-    assert_eq!(server.requests("delete /api/datasets/").len(), 3);
+    assert_eq!(server.requests("post /api/datasets").len(), 1);
 }
 
 #[test]

@@ -44,14 +44,18 @@ pub(super) fn open(path: &Path) -> io::Result<File> {
     Ok(copy)
 }
 
-/// Converts a table to a temporary NDJSON file, so that a malformed table leaves no items behind.
+/// Converts one of several tables to a temporary NDJSON file, so that a malformed table leaves no items behind.
 pub(super) fn to_ndjson(
     path: &Path,
     options: &ReadOptions,
     limits: &UploadLimits,
 ) -> Result<(File, DatasetSummary), FileError> {
-    let failed = |error: ReadError| FileError {
-        reason: error.to_string(),
+    let failed = |error: ReadError| {
+        let mut reason = error.to_string();
+        if matches!(error.cause, DatasetError::Encoding { .. }) {
+            reason += " That option holds for all input files, and would garble those in UTF-8.";
+        }
+        FileError { reason }
     };
     let mut lines = BufWriter::new(tempfile::tempfile()?);
     let (mut bytes, mut size_check) = (0, Ok(()));
