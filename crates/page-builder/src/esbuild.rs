@@ -13,14 +13,20 @@ use crate::npm;
 
 /// The directory with the manifests that pin its version.
 pub(crate) const MANIFESTS: &str = "crates/page-builder/esbuild";
+/// Its directory in the build's target directory.
+const DIRECTORY: &str = "esbuild";
 
 #[derive(Debug)]
 pub(crate) struct Esbuild(PathBuf);
 
 impl Esbuild {
     pub(crate) fn install(root: &Path, target: &Path, common: &Inputs) -> Result<Self> {
-        let directory = std::path::absolute(target.join("esbuild"))?;
-        npm::install(&root.join(MANIFESTS), &directory, common)?;
+        npm::install(&root.join(MANIFESTS), &target.join(DIRECTORY), common)?;
+        Self::find(target)
+    }
+
+    fn find(target: &Path) -> Result<Self> {
+        let directory = std::path::absolute(target.join(DIRECTORY))?;
         // The launcher in the main package would start Node.js for each file.
         let platform = fs::read_dir(directory.join("node_modules/@esbuild"))?.next();
         let platform = platform.context("esbuild has no build for this machine")??;
@@ -74,8 +80,6 @@ impl Esbuild {
 /// Returns the installation that the pages' build has made.
 #[cfg(test)]
 pub(crate) fn installed() -> Esbuild {
-    use devenv::artifacts::{root, target_dir};
-
-    let target = target_dir().unwrap().join(build_pages::TARGET);
-    Esbuild::install(&root(), &target, &Inputs::common(&root()).unwrap()).unwrap()
+    let target = devenv::artifacts::target_dir().unwrap();
+    Esbuild::find(&target.join(build_pages::TARGET)).unwrap()
 }

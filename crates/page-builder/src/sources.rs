@@ -210,7 +210,10 @@ mod tests {
         for (name, text) in [
             ("sandbox.html", "<script>{{broker}}</script>"),
             ("broker.js", "run('{{trampoline}}', '{{libm}}');"),
-            ("trampoline/boundary/start.js", "// It starts."),
+            (
+                "trampoline/boundary/start.js",
+                "export function startExecutor() {} // It starts.",
+            ),
             ("trampoline/boundary/api.js", ""),
             ("trampoline/main.js", main),
         ] {
@@ -224,7 +227,7 @@ mod tests {
     fn sandbox_page_inlines_its_scripts() {
         assert_eq!(
             sandbox_with("say('é')").unwrap().html,
-            r#"<script>run("(()=>{'use strict';startExecutor(()=>{say(\"\\xE9\");\n})})();\n//# sourceURL=sandbox","AGFzbQ==");
+            r#"<script>run("(()=>{'use strict';function startExecutor(){}startExecutor(()=>{say(\"\\xE9\");})})();\n//# sourceURL=sandbox","AGFzbQ==");
 </script>"#
         );
     }

@@ -10,18 +10,22 @@ use crate::esbuild::Esbuild;
 
 /// A statement that the bundle has between the boundary and the other layers.
 const END_OF_BOUNDARY: &str = "endOfBoundary();";
+/// The bundle's last statement, without which esbuild might drop or rename that function.
+const START: &str = "startExecutor();";
 
 /// Returns a script in which all modules outside the boundary are one function, which `startExecutor` gets.
 pub(crate) fn script(directory: &Path, esbuild: &Esbuild) -> Result<String> {
     let entry = format!(
-        "import './boundary/start.js';
+        "import {{ startExecutor }} from './boundary/start.js';
          import './boundary/api.js';
          import 'data:text/javascript,{END_OF_BOUNDARY}';
-         import './main.js';"
+         import './main.js';
+         {START}"
     );
     let bundle = esbuild.bundle(&entry, directory)?;
-    let parts = bundle.split_once(END_OF_BOUNDARY);
-    let (boundary, layers) = parts.context("the bundle lacks the end of the boundary")?;
+    let modules = bundle.trim_end().strip_suffix(START);
+    let parts = modules.and_then(|it| it.split_once(END_OF_BOUNDARY));
+    let (boundary, layers) = parts.context("the bundle lacks the statements of its entry")?;
     // Without a name, each frame of a stack trace would repeat the script's `data:` URL, which is its whole text.
     Ok(format!(
         "(()=>{{'use strict';{boundary}startExecutor(()=>{{{layers}}})}})();\n//# sourceURL=sandbox"
@@ -53,7 +57,7 @@ mod tests {
         assert_eq!(
             script(directory.path(), &esbuild::installed()).unwrap(),
             "(()=>{'use strict';function startExecutor(){}var post=open();\
-             startExecutor(()=>{post(1);\n})})();\n//# sourceURL=sandbox"
+             startExecutor(()=>{post(1);})})();\n//# sourceURL=sandbox"
         );
     }
 }
