@@ -293,7 +293,8 @@ def test_call_options_override_the_clients_defaults(state: server.State) -> None
 
 @pytest.mark.parametrize("supports_expect", [True, False])
 def test_rejected_upload_fails_only_the_calls_that_need_it(state: server.State, supports_expect: bool) -> None:
-    state.set(max_upload=500_000, supports_expect=supports_expect, is_holding=True)
+    # The client's own code for devices, which every call needs, has half a megabyte.
+    state.set(max_upload=1_000_000, supports_expect=supports_expect, is_holding=True)
     large = bytes(20 << 20)
     with ClusterExecutor() as pool:
         futures = [pool.submit(len, it) for it in (b"a", b"ab", large, bytes(100_000))]
@@ -301,7 +302,7 @@ def test_rejected_upload_fails_only_the_calls_that_need_it(state: server.State, 
         state.set(is_holding=False)
         outcomes = [it.exception(60).status if it.exception(60) else it.result() for it in futures]
         assert outcomes == [1, 2, 413, 100_000, 413, 3]
-        results = pool.map(len, [b"a", bytes(600_000)], chunksize=2)
+        results = pool.map(len, [b"a", bytes(1_100_000)], chunksize=2)
         assert next(results) == 1
         with pytest.raises(Refused, match="too large"):
             next(results)
