@@ -443,19 +443,29 @@ impl ApiError {
 
 impl IntoResponse for ApiError {
     fn into_response(self) -> Response {
-        let hint = match &self {
-            Self::MistypedKey(slip) => Some(format!("Invalid key: {slip}")),
-            Self::Job(error) => error.hint().map(String::from),
-            Self::Program(error) => error.hint().map(String::from),
-            Self::BodyTooLarge { .. } => Some("The server's UPLOAD_MAX_BYTES limits a file, and its REQUEST_BODY_LIMIT a job's code and args.".into()),
-            _ if self == Self::NOT_SHARDED => Some("A single run cannot be paused. Let it finish, or cancel it and submit it again later.".into()),
-            _ => None,
-        };
+        let hint = self.hint();
         self.respond(hint)
     }
 }
 
 impl ApiError {
+    #[expect(clippy::wildcard_enum_match_arm, reason = "few errors have a hint")]
+    fn hint(&self) -> Option<String> {
+        let hint = match self {
+            Self::MistypedKey(slip) => return Some(format!("Invalid key: {slip}")),
+            Self::Job(error) => error.hint()?,
+            Self::Program(error) => error.hint()?,
+            Self::BodyTooLarge { .. } => {
+                "The server's UPLOAD_MAX_BYTES limits a file, and its REQUEST_BODY_LIMIT a job's code and args."
+            }
+            _ if *self == Self::NOT_SHARDED => {
+                "A single run cannot be paused. Let it finish, or cancel it and submit it again later."
+            }
+            _ => return None,
+        };
+        Some(hint.to_owned())
+    }
+
     /// Builds the response, with advice for the user. Middleware finds the error among its extensions.
     pub(crate) fn respond(self, hint: Option<String>) -> Response {
         let pause = self.pause();

@@ -61,6 +61,10 @@ pub enum JobRequestError {
 
 impl JobRequestError {
     /// Returns the remedy for an error whose own text the original API has fixed.
+    #[expect(
+        clippy::wildcard_enum_match_arm,
+        reason = "the other texts say what to do"
+    )]
     pub const fn hint(&self) -> Option<&'static str> {
         match self {
             Self::CodeTooLong { .. } => {

@@ -180,10 +180,10 @@ pub enum ProgramRequestError {
 impl ProgramRequestError {
     /// See [`JobRequestError::hint`].
     pub const fn hint(&self) -> Option<&'static str> {
-        match self {
-            Self::Job(error) => error.hint(),
-            _ => None,
-        }
+        let Self::Job(error) = self else {
+            return None;
+        };
+        error.hint()
     }
 }
 
