@@ -45,7 +45,7 @@ pub(crate) fn run(args: &Args) -> Result<()> {
     let is_first_build = !tools::root().join("dist/client.html").exists();
     if is_first_build {
         build::for_demo(Mode::WorkerOnly)?;
-        let cluster = Cluster::start(args, false, io::sink())?;
+        let cluster = Cluster::start(args, Purpose::FirstResult)?;
         cluster.compute_pi()?;
         cluster.stop()?;
         println!(
@@ -53,7 +53,7 @@ pub(crate) fn run(args: &Args) -> Result<()> {
         );
     }
     build::for_demo(Mode::Quick)?;
-    let cluster = Cluster::start(args, args.tunnel, io::stdout())?;
+    let cluster = Cluster::start(args, Purpose::Use)?;
     if !is_first_build {
         cluster.compute_pi()?;
     }
@@ -68,6 +68,13 @@ pub(crate) fn run(args: &Args) -> Result<()> {
     cluster.wait()
 }
 
+#[derive(Debug, Clone, Copy)]
+enum Purpose {
+    /// The cluster serves only this machine, and prints nothing unless it fails to start.
+    FirstResult,
+    Use,
+}
+
 /// A running `cluster up`. It stops when its input closes, so it also ends if this process fails or is killed.
 struct Cluster {
     command: PathBuf,
@@ -77,12 +84,8 @@ struct Cluster {
 }
 
 impl Cluster {
-    /// Returns when the cluster is ready. What it prints goes to `shown`.
-    fn start(
-        args: &Args,
-        has_tunnel: bool,
-        mut shown: impl Write + Send + 'static,
-    ) -> Result<Self> {
+    /// Returns when the cluster is ready.
+    fn start(args: &Args, purpose: Purpose) -> Result<Self> {
         let target = tools::target_dir()?;
         let command = executable(&target.join("debug"), "cluster");
         let data_dir = args.data_dir.clone().unwrap_or(target.join("demo-data"));
@@ -92,11 +95,25 @@ impl Cluster {
         let mut up = Command::new(&command);
         up.args(["up", "--stop-with-stdin", "--data-dir"])
             .arg(data_dir)
-            .args(has_tunnel.then_some("--tunnel"))
             .args(port.map(|port| format!("--port={port}")));
+        let mut shown: Box<dyn Write + Send> = match purpose {
+            Purpose::FirstResult => {
+                up.arg("--local-only").stderr(Stdio::piped());
+                Box::new(io::sink())
+            }
+            Purpose::Use => {
+                up.args(args.tunnel.then_some("--tunnel"));
+                Box::new(io::stdout())
+            }
+        };
         let mut process = up.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
         let mut output = BufReader::new(process.stdout.take().context("it is piped")?);
-        let (host, key) = show_start(&mut output, &mut shown)?;
+        let (host, key) = show_start(&mut output, &mut shown).inspect_err(|_| {
+            drop(process.stdin.take());
+            if let Some(mut messages) = process.stderr.take() {
+                let _ = io::copy(&mut messages, &mut io::stderr());
+            }
+        })?;
         // A restarted tunnel prints its new invite.
         std::thread::spawn(move || io::copy(&mut output, &mut shown));
         Ok(Self {
