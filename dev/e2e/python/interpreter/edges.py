@@ -69,7 +69,7 @@ FORMS = [
     ("x = -a if b else a * 0.5\nreturn x * 2", ["7, step % 2"], "7 ; 2.5", "0 ; 1"),
     ("x = -a if b else a * 0.5\nif b == 2: return x + 1\nreturn x", ["7, step % 3"], "7 ; 2.5", "0 ; 1 ; 2"),
     (
-        "x = -a if b else a * 0.5\nif b + value: return x * 3",
+        "if b: x = -a\nelse: x = a * 0.5\nif b + value: return x * 3",
         ["7, step % 2, globals().update(value=0)"],
         "7",
         "globals().update(value=1) or 0 ; write_near_null(id(int))",
