@@ -12,11 +12,8 @@ const SILENT_MS: u64 = 2_000;
 
 /// Sorts by name, which survives a restart. The order of the response depends on the load balancer.
 pub fn rows(list: &NodeList, now: IsoTime) -> Vec<Row> {
-    // There are few nodes, and this would be the page's only use of the library's sort, which is large.
-    let mut rows = Vec::<Row>::new();
-    for next in list.nodes.iter().map(|it| row(it, now)) {
-        rows.insert(rows.partition_point(|it| it.key < next.key), next);
-    }
+    let mut rows = Vec::from_iter(list.nodes.iter().map(|it| row(it, now)));
+    rows.sort_unstable_by(|one, other| one.key.cmp(&other.key));
     rows
 }
 
