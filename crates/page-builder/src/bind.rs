@@ -30,19 +30,15 @@ const WASM_OPT_FLAGS: &[&str] = &[
 const MAKES_MARKUP: &str = "makes elements of HTML, which the policy of pages forbids (Trusted Types): \
     give each element of a `view!` that is all literals a property, like <h3 prop:textContent=\"Sum\"></h3>";
 
-/// A module with the script that loads it.
-pub(crate) struct Bound<'a> {
-    name: &'a str,
-    script: String,
-    module: Vec<u8>,
-}
-
-pub(crate) fn program<'a>(
-    name: &'a str,
+/// Adds `<name>.js` and `<name>_bg.wasm` to `assets`.
+pub(crate) fn add_program(
+    name: &str,
     program: &Path,
+    assets: &mut Assets,
     scratch: &Path,
     mode: Mode,
-) -> Result<Bound<'a>> {
+    esbuild: &Esbuild,
+) -> Result<()> {
     let directory = scratch.join(name);
     bind(name, program, &directory)?;
     let module = directory.join(format!("{name}_bg.wasm"));
@@ -57,21 +53,9 @@ pub(crate) fn program<'a>(
         "{name} imports something that browsers do not have"
     );
     ensure!(!script.contains("innerHTML"), "{name} {MAKES_MARKUP}");
-    Ok(Bound {
-        name,
-        script,
-        module: fs::read(module)?,
-    })
-}
-
-impl Bound<'_> {
-    /// Adds `<name>.js` and `<name>_bg.wasm`.
-    pub(crate) fn add_to(self, assets: &mut Assets, esbuild: &Esbuild) -> Result<()> {
-        let module_name = format!("{}_bg.wasm", self.name);
-        assets.add(&module_name, self.module)?;
-        let script = esbuild.script(&self.script)?;
-        assets.add_generated(format!("{}.js", self.name), script, &module_name)
-    }
+    let module_name = format!("{name}_bg.wasm");
+    assets.add(&module_name, fs::read(module)?)?;
+    assets.add_generated(format!("{name}.js"), esbuild.script(&script)?, &module_name)
 }
 
 fn bind(name: &str, program: &Path, directory: &Path) -> Result<()> {

@@ -78,9 +78,9 @@ fn build(root: &Path, target: &Path, dist: &Path, mode: Mode) -> Result<()> {
                 esbuild: &esbuild,
             };
             let mut assets = sources.collect(&runtimes)?;
+            let scratch = target.join("bound");
             for (name, file) in &programs {
-                let bound = bind::program(name, file, &target.join("bound"), mode)?;
-                bound.add_to(&mut assets, &esbuild)?;
+                bind::add_program(name, file, &mut assets, &scratch, mode, &esbuild)?;
             }
             let pages = sources.pages(&mut assets, &licences, &tools::read(&math)?)?;
             let sizes = dist::write(dist, &pages, &mut assets, &bundles, mode)?;

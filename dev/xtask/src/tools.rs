@@ -149,12 +149,12 @@ pub(crate) fn ensure_browser(kind: BrowserKind) -> Result<Option<PathBuf>> {
 
 /// Fails without a recent Node.js and npm. Debian's packages are too old to be of help.
 pub(crate) fn require_node() -> Result<()> {
+    build_pages::check_node_version().map_err(anyhow::Error::msg)?;
     ensure!(
-        is_installed("node") && is_installed(NPM),
-        "the pages are built with Node.js {} or later and npm: install them",
-        build_pages::OLDEST_NODE
+        is_installed(NPM),
+        "the pages are built with npm: install it"
     );
-    build_pages::check_node_version().map_err(anyhow::Error::msg)
+    Ok(())
 }
 
 /// Installs the locked dependencies of the npm package in `directory`, unless exactly those are installed.

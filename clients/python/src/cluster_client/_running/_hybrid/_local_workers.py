@@ -52,7 +52,7 @@ class LocalWorkers:
         self._phase = _Phase.OPEN
         self._feed_lock = threading.RLock()
         self._is_feeding = False
-        self._exit_hook: Callable[[], None] | None = None
+        self._has_hooked_exit = False
         max_attempts = max_in_flight and max_in_flight - self.processes
         self._queue = run.new_queue(self.processes, self._feed_local_processes, self._check_ended, max_attempts)
         _exit.clean_up_at_exit(self)
@@ -77,9 +77,9 @@ class LocalWorkers:
         self._feed_local_processes()
         # loky has registered its exit hook while starting the first call. Exit hooks run in reverse order, so one that
         # is registered now can stop unwanted calls before loky waits for them.
-        if self._queue.tasks and self._exit_hook is None:
-            self._exit_hook = partial(_stop_unawaited, weakref.ref(self), os.getpid())
-            _exit.run_first(self._exit_hook)
+        if self._queue.tasks and not self._has_hooked_exit:
+            self._has_hooked_exit = True
+            _exit.run_first(partial(_stop_unawaited, weakref.ref(self), os.getpid()))
 
     def withdraw(self, task: Task) -> None:
         self._queue.withdraw(task)
