@@ -87,7 +87,7 @@ impl Sources<'_> {
         Ok(assets)
     }
 
-    /// Adds the assets that lie outside its directories.
+    /// Adds the dashboard's assets that lie outside `PAGE_DIRS`.
     fn add_parts_of_dashboard(&self, assets: &mut Assets) -> Result<()> {
         assets.add(EDITOR, read(&self.root.join(EDITOR_FILE))?)?;
         let scanner = self.root.join(SECRET_SCANNER);
@@ -230,6 +230,12 @@ mod tests {
             r#"<script>run("(()=>{'use strict';function startExecutor(){}startExecutor(()=>{say(\"\\xE9\");})})();\n//# sourceURL=sandbox","AGFzbQ==");
 </script>"#
         );
+    }
+
+    #[test]
+    fn end_tag_in_a_string_does_not_end_the_sandbox_script() {
+        let html = sandbox_with("say('</script>')").unwrap().html;
+        assert_eq!(html.matches("</script").count(), 1, "{html}");
     }
 
     #[test]
