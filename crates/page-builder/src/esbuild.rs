@@ -11,9 +11,9 @@ use anyhow::{Context, Result, ensure};
 use crate::cache::Inputs;
 use crate::npm;
 
-/// The directory with the manifests that pin its version.
+/// The directory with the manifests that pin esbuild's version.
 pub(crate) const MANIFESTS: &str = "crates/page-builder/esbuild";
-/// Its directory in the build's target directory.
+/// Where esbuild is installed, relative to the build's target directory.
 const DIRECTORY: &str = "esbuild";
 
 #[derive(Debug)]

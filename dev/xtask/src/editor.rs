@@ -1,7 +1,7 @@
 //! `cargo xtask editor`: rebuilds the dashboard's editor bundle from its lock file.
 //!
-//! The bundle and its licences are committed, so that building the pages stays
-//! fast. `cargo xtask lint` checks that both are up to date.
+//! The bundle and its licences are committed, so that building the pages stays fast. `cargo xtask lint` checks that
+//! both are up to date.
 
 use std::fs;
 use std::path::{Path, PathBuf};

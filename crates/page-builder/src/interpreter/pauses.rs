@@ -17,7 +17,7 @@ use super::pinned::locals::{ARGUMENT, FRAME, NEXT_INSTRUCTION, STACK_END, THREAD
 use super::pinned::{self, CURRENT_FRAME, EVALUATE, INSTRUCTION, RECURSION_REMAINING};
 
 const MIN_INSTRUMENTED_OPCODE: i32 = 234;
-/// What the interpreter returns in order to be called again. No object has an odd address.
+/// The return value with which the interpreter asks to be called again. No object has an odd address.
 const PAUSED: i32 = 1;
 /// The loop iterations and function calls between two pauses, which take a few milliseconds. It is a prime, so that
 /// pauses do not keep falling into one inner call. It must exceed 1, because a paused function's start counts again.
@@ -42,7 +42,7 @@ const LOOP_END: &[Instruction<'_>] = &[
 ];
 
 /// Python functions call each other within one call of the interpreter, so the paused frame may lie above the given one.
-/// It arrives in place of the flag, which is otherwise 0 or 1.
+/// The wrapper passes the paused frame as `THROW_FLAG`, which is otherwise 0 or 1.
 #[rustfmt::skip]
 const SELECT_PAUSED_FRAME: &[Instruction<'_>] = &[
     LocalGet(THROW_FLAG), I32Const(1), I32GtU, If(Empty),
