@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use build_pages::{BuildError, RELEASE_PAGES_TARGET, python_client_modules};
 
 /// Source paths of the pages, relative to the repository.
-const SOURCES: [&str; 18] = [
+const SOURCES: [&str; 19] = [
     "Cargo.lock",
     "Cargo.toml",
     "client-wasm",
@@ -29,6 +29,7 @@ const SOURCES: [&str; 18] = [
     "crates/build-pages",
     "crates/third-party",
     "crates/page-builder",
+    "crates/wasm-editor",
 ];
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {

@@ -12,10 +12,11 @@ use crate::tools::{files_below, read, rustc};
 
 /// The builder's sources. Its executable would not do as a key: xtask and the server's build script each compile
 /// their own, and share the steps' outputs.
-const BUILDER_SOURCES: [&str; 4] = [
+const BUILDER_SOURCES: [&str; 5] = [
     "Cargo.lock",
     "crates/build-pages/src",
     "crates/page-builder/src",
+    "crates/wasm-editor/src",
     "shared/oldest-browsers.json",
 ];
 
@@ -99,6 +100,7 @@ mod tests {
             "Cargo.lock",
             "crates/build-pages/src/lib.rs",
             "crates/page-builder/src/trampoline/module.rs",
+            "crates/wasm-editor/src/lib.rs",
             "shared/oldest-browsers.json",
             "out/page",
         ];

@@ -2,16 +2,13 @@
 //! that a training run suggests, and the translator of its compiler.
 //!
 //! The steps are described in `worker-wasm/languages/README.md`. The modules here read and write WebAssembly through
-//! wasmparser and wasm-encoder.
+//! the crate `wasm-editor`.
 
 mod direct_calls;
-mod inlining;
 mod internals;
 mod linker;
-mod module;
 mod pauses;
 mod pinned;
-mod profile;
 mod stack_guards;
 #[cfg(test)]
 mod tests;
@@ -23,11 +20,12 @@ use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 use build_pages::{WASM_FEATURES, WASM_TARGET};
+use wasm_editor::module::Module;
+use wasm_editor::{guesses, inlining, profile};
 
 use crate::cache::Inputs;
 use crate::digest::hex_sha256;
 use crate::tools::{read, run, rustc};
-use module::Module;
 
 /// The module's sources in the runtime's directory.
 const SOURCES: [&str; 10] = [
@@ -107,7 +105,11 @@ fn build_modules(root: &Path, sources: &Path, directory: &Path) -> Result<()> {
     let linked = linker::link(&mut module, &library, pinned::UNUSED_MEMORY)?;
     direct_calls::bypass_trampoline(&mut module)?;
 
-    let (counting, counters) = profile::with_counters(&module, &linked)?;
+    let (branch, target) = (
+        linked.function("count_branch")?,
+        linked.function("count_target")?,
+    );
+    let (counting, counters) = profile::with_counters(&module, branch, target);
     fs::write(directory.join("counting.wasm"), counting.encode()?)?;
     let mut train = Command::new("node");
     train.arg(sources.join("train.mjs")).arg(directory);
@@ -115,7 +117,7 @@ fn build_modules(root: &Path, sources: &Path, directory: &Path) -> Result<()> {
     profile::attach(&mut module, &read(&directory.join("counts.bin"))?);
 
     profile::add_hints(&mut module);
-    direct_calls::guess_targets(&mut module);
+    guesses::guess_targets(&mut module);
     inlining::inline_frequent_calls(&mut module);
     direct_calls::isolate_indirect_calls(&mut module, linked.interpreter)?;
     fs::write(directory.join("interpreter.wasm"), module.encode()?)?;

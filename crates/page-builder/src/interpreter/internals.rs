@@ -1,9 +1,9 @@
 //! Exports of the private functions of CPython that `generations.rs` and `sums.rs` in `fast-loop` replace and call.
 
 use anyhow::{Result, ensure};
+use wasm_editor::module::Module;
 use wasm_encoder::Instruction::Call;
 
-use super::module::Module;
 use super::pinned::{COLLECT, SUM};
 
 pub(super) fn export(module: &mut Module<'_>) -> Result<()> {

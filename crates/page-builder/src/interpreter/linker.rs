@@ -8,10 +8,10 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use anyhow::{Context, Result, bail, ensure};
+use wasm_editor::module::{Module, aligned, steps};
 use wasm_encoder::Instruction::{self, *};
 use wasm_encoder::{BlockType, ExportKind, FuncType, ValType};
 
-use super::module::{Module, aligned, steps};
 use super::pinned::{self, locals};
 
 /// Indices of functions in the linked module.

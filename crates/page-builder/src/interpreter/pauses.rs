@@ -9,10 +9,10 @@
 //! ones in the function's prologue and its cases for `RESUME_CHECK` and `JUMP_BACKWARD_NO_JIT`.
 
 use anyhow::Result;
+use wasm_editor::module::{Module, aligned, steps};
 use wasm_encoder::BlockType::Empty;
 use wasm_encoder::Instruction::{self, *};
 
-use super::module::{Module, aligned, steps};
 use super::pinned::locals::{ARGUMENT, FRAME, NEXT_INSTRUCTION, STACK_END, THREAD, THROW_FLAG};
 use super::pinned::{self, CURRENT_FRAME, EVALUATE, INSTRUCTION, RECURSION_REMAINING};
 

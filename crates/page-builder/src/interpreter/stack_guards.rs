@@ -8,10 +8,10 @@ use std::collections::BTreeSet;
 use std::iter::repeat_n;
 
 use anyhow::{Result, ensure};
+use wasm_editor::module::{Function, Module, Step, aligned, steps};
 use wasm_encoder::Instruction::{self, *};
 use wasm_encoder::{BlockType, FuncType, ValType};
 
-use super::module::{Function, Module, Step, aligned, steps};
 use super::pinned::{EVALUATE, STACK_LIMIT};
 
 /// These functions only check and return, so their callers are guarded instead.

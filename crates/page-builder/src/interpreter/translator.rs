@@ -5,8 +5,8 @@ use std::path::Path;
 
 use anyhow::{Context, Result};
 use build_pages::WASM_TARGET;
+use wasm_editor::module::Module;
 
-use super::module::Module;
 use super::symbols;
 use crate::compile::cargo;
 use crate::tools::run;

@@ -1,6 +1,6 @@
 //! Counters for the training run, from which the page builder learns which branches and calls are frequent.
 //!
-//! Only the module of that run calls these functions. `crates/page-builder/src/interpreter/profile.rs` reads the counts.
+//! Only the module of that run calls these functions. `crates/wasm-editor/src/profile.rs` reads the counts.
 
 /// The counts of one branch or call.
 #[repr(C)]

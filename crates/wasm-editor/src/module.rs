@@ -19,20 +19,20 @@ use wasmparser::{
 const UNINLINED_INSTRUCTIONS: usize = 600;
 
 /// An instruction, and what the training run has shown about it.
-#[derive(Clone)]
-pub(super) struct Step<'a> {
-    pub(super) instruction: Instruction<'a>,
-    pub(super) counts: Counts,
+#[derive(Debug, Clone)]
+pub struct Step<'a> {
+    pub instruction: Instruction<'a>,
+    pub counts: Counts,
     /// Whether this branch is nearly always or nearly never taken.
-    pub(super) hint: Option<bool>,
+    pub hint: Option<bool>,
 }
 
 /// The crate's `profile::Site`.
-#[derive(Clone, Copy, Default)]
-pub(super) struct Counts {
-    pub(super) runs: u32,
-    pub(super) hits: u32,
-    pub(super) target: u32,
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Counts {
+    pub runs: u32,
+    pub hits: u32,
+    pub target: u32,
 }
 
 impl<'a> From<Instruction<'a>> for Step<'a> {
@@ -47,7 +47,7 @@ impl<'a> From<Instruction<'a>> for Step<'a> {
 
 impl Step<'_> {
     /// Returns the function that this instruction calls directly.
-    pub(super) const fn callee(&self) -> Option<u32> {
+    pub const fn callee(&self) -> Option<u32> {
         let Instruction::Call(index) = self.instruction else {
             return None;
         };
@@ -55,12 +55,12 @@ impl Step<'_> {
     }
 }
 
-pub(super) fn steps<'a>(code: impl IntoIterator<Item = Instruction<'a>>) -> Vec<Step<'a>> {
+pub fn steps<'a>(code: impl IntoIterator<Item = Instruction<'a>>) -> Vec<Step<'a>> {
     code.into_iter().map(Step::from).collect()
 }
 
 /// Returns the operand of an access to memory whose address is a multiple of `bytes`.
-pub(super) const fn aligned(offset: u64, bytes: u32) -> MemArg {
+pub const fn aligned(offset: u64, bytes: u32) -> MemArg {
     MemArg {
         offset,
         align: bytes.ilog2(),
@@ -69,27 +69,27 @@ pub(super) const fn aligned(offset: u64, bytes: u32) -> MemArg {
     }
 }
 
-#[derive(Clone)]
-pub(super) struct Function<'a> {
-    pub(super) type_index: u32,
+#[derive(Debug, Clone)]
+pub struct Function<'a> {
+    pub type_index: u32,
     /// The local variables after the parameters.
-    pub(super) locals: Vec<ValType>,
+    pub locals: Vec<ValType>,
     /// Empty for an imported function.
-    pub(super) code: Vec<Step<'a>>,
+    pub code: Vec<Step<'a>>,
 }
 
 impl Function<'_> {
     /// Returns the number of parameters and local variables, which is the index of the next one.
-    pub(super) fn variable_count(&self, types: &[FuncType]) -> u32 {
+    pub fn variable_count(&self, types: &[FuncType]) -> u32 {
         (types[self.type_index as usize].params().len() + self.locals.len()) as u32
     }
 
-    pub(super) fn callees(&self) -> BTreeSet<u32> {
+    pub fn callees(&self) -> BTreeSet<u32> {
         self.code.iter().filter_map(Step::callee).collect()
     }
 
     /// Returns the position of instructions that occur exactly once.
-    pub(super) fn find_once(&self, pattern: &[Instruction<'_>]) -> Result<Range<usize>> {
+    pub fn find_once(&self, pattern: &[Instruction<'_>]) -> Result<Range<usize>> {
         let encoded = |instruction: &Instruction<'_>| {
             let mut bytes = Vec::new();
             instruction.encode(&mut bytes);
@@ -105,11 +105,11 @@ impl Function<'_> {
     }
 
     /// Returns whether an engine might inline this function.
-    pub(super) fn may_be_inlined(&self) -> bool {
+    pub fn may_be_inlined(&self) -> bool {
         (1..UNINLINED_INSTRUCTIONS).contains(&self.code.len())
     }
 
-    pub(super) fn prevent_inlining(&mut self) {
+    pub fn prevent_inlining(&mut self) {
         if self.may_be_inlined() {
             let padding = vec![Instruction::Nop.into(); UNINLINED_INSTRUCTIONS - self.code.len()];
             self.code.splice(..0, padding);
@@ -117,27 +117,27 @@ impl Function<'_> {
     }
 }
 
-#[derive(Clone, Default)]
-pub(super) struct Module<'a> {
+#[derive(Debug, Clone, Default)]
+pub struct Module<'a> {
     sections: Vec<RawSection<'a>>,
-    pub(super) types: Vec<FuncType>,
+    pub types: Vec<FuncType>,
     /// The module and name of each imported function.
-    pub(super) imports: Vec<(&'a str, &'a str)>,
-    pub(super) functions: Vec<Function<'a>>,
+    pub imports: Vec<(&'a str, &'a str)>,
+    pub functions: Vec<Function<'a>>,
     tables: TableSection,
     globals: GlobalSection,
     /// The value of each global that is a constant `i32`.
     constants: Vec<Option<u32>>,
-    pub(super) exports: Vec<(&'a str, ExportKind, u32)>,
+    pub exports: Vec<(&'a str, ExportKind, u32)>,
     /// The function in each slot of the first table, as the module initialises it.
-    pub(super) slots: BTreeMap<u32, u32>,
-    pub(super) memories: Vec<MemoryType>,
+    pub slots: BTreeMap<u32, u32>,
+    pub memories: Vec<MemoryType>,
     /// The address and content of each data segment.
-    pub(super) data: Vec<(u32, &'a [u8])>,
+    pub data: Vec<(u32, &'a [u8])>,
 }
 
 impl<'a> Module<'a> {
-    pub(super) fn parse(bytes: &'a [u8]) -> Result<Self> {
+    pub fn parse(bytes: &'a [u8]) -> Result<Self> {
         let mut module = Self::default();
         let mut bodies = Vec::new();
         for payload in Parser::new(0).parse_all(bytes) {
@@ -238,41 +238,41 @@ impl<'a> Module<'a> {
     }
 
     /// Returns the index of an exported function or global.
-    pub(super) fn exported(&self, name: &str) -> Result<u32> {
+    pub fn exported(&self, name: &str) -> Result<u32> {
         let export = self.exports.iter().find(|(it, ..)| *it == name);
         Ok(export.with_context(|| format!("{name} is not exported"))?.2)
     }
 
     /// Returns the name and address of each exported piece of data.
-    pub(super) fn addresses(&self) -> impl Iterator<Item = (&'a str, u32)> {
+    pub fn addresses(&self) -> impl Iterator<Item = (&'a str, u32)> {
         let globals = (self.exports.iter()).filter(|(_, kind, _)| *kind == ExportKind::Global);
         globals.filter_map(|(name, _, index)| Some((*name, self.constants[*index as usize]?)))
     }
 
-    pub(super) fn type_index(&self, wanted: &FuncType) -> Result<u32> {
+    pub fn type_index(&self, wanted: &FuncType) -> Result<u32> {
         let index = self.types.iter().position(|it| it == wanted);
         Ok(index.with_context(|| format!("the module lacks {wanted:?}"))? as u32)
     }
 
     /// Returns the index of a type, which the module may have already.
-    pub(super) fn add_type(&mut self, wanted: &FuncType) -> u32 {
+    pub fn add_type(&mut self, wanted: &FuncType) -> u32 {
         self.type_index(wanted).unwrap_or_else(|_| {
             self.types.push(wanted.clone());
             self.types.len() as u32 - 1
         })
     }
 
-    pub(super) fn type_of(&self, function: u32) -> &FuncType {
+    pub fn type_of(&self, function: u32) -> &FuncType {
         &self.types[self.functions[function as usize].type_index as usize]
     }
 
-    pub(super) fn add(&mut self, function: Function<'a>) -> u32 {
+    pub fn add(&mut self, function: Function<'a>) -> u32 {
         self.functions.push(function);
         self.functions.len() as u32 - 1
     }
 
     /// Adds a function without local variables.
-    pub(super) fn add_code(&mut self, signature: &FuncType, code: Vec<Instruction<'a>>) -> u32 {
+    pub fn add_code(&mut self, signature: &FuncType, code: Vec<Instruction<'a>>) -> u32 {
         let type_index = self.add_type(signature);
         self.add(Function {
             type_index,
@@ -283,7 +283,7 @@ impl<'a> Module<'a> {
 
     /// Moves a function's code to a new index. Its callers get the `wrapper` of that index instead, which has so many
     /// local variables of the type `i32`.
-    pub(super) fn wrap(
+    pub fn wrap(
         &mut self,
         function: u32,
         locals: usize,
@@ -295,12 +295,12 @@ impl<'a> Module<'a> {
         outer.code = steps(wrapper(inner));
     }
 
-    pub(super) fn export(&mut self, name: &'a str, function: u32) {
+    pub fn export(&mut self, name: &'a str, function: u32) {
         self.exports.push((name, ExportKind::Func, function));
     }
 
     /// Adds and exports a mutable `i32`.
-    pub(super) fn add_global(&mut self, name: &'a str, value: i32) -> u32 {
+    pub fn add_global(&mut self, name: &'a str, value: i32) -> u32 {
         let kind = GlobalType {
             val_type: ValType::I32,
             mutable: true,
@@ -314,7 +314,7 @@ impl<'a> Module<'a> {
     }
 
     /// Adds and exports a table of functions. The module must import none.
-    pub(super) fn add_table(&mut self, name: &'a str, slots: u64) {
+    pub fn add_table(&mut self, name: &'a str, slots: u64) {
         (self.exports).push((name, ExportKind::Table, self.tables.len()));
         self.tables.table(TableType {
             element_type: RefType::FUNCREF,
@@ -325,7 +325,7 @@ impl<'a> Module<'a> {
         });
     }
 
-    pub(super) fn encode(&self) -> Result<Vec<u8>> {
+    pub fn encode(&self) -> Result<Vec<u8>> {
         let mut output = wasm_encoder::Module::new();
         for section in &self.sections {
             let is = |id: SectionId| section.id == id as u8;

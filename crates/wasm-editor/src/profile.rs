@@ -2,19 +2,17 @@
 
 use std::ops::Range;
 
-use anyhow::Result;
 use wasm_encoder::Instruction::{self, *};
 
-use super::linker::Linked;
-use super::module::{Counts, Module, Step, steps};
+use crate::module::{Counts, Module, Step, steps};
 
 const PAGE_BYTES: u32 = 64 << 10;
 /// An address far above the heap of a training run.
-pub(super) const SPARE_MEMORY: u32 = 512 << 20;
+pub const SPARE_MEMORY: u32 = 512 << 20;
 const SITE_BYTES: usize = size_of::<Counts>();
 
 /// A call that has run this often is worth more code.
-pub(super) const FREQUENT_RUNS: u32 = 10_000;
+pub const FREQUENT_RUNS: u32 = 10_000;
 
 /// A branch gets a hint if it has run this often, and has gone the other way at most once in `MAX_EXCEPTIONS` runs.
 const MIN_RUNS: u32 = 100;
@@ -29,19 +27,16 @@ fn is_site(step: &Step<'_>) -> bool {
 }
 
 /// Makes the memory reach up to the address `end`. The heap grows into that only when it needs to.
-pub(super) fn extend_memory(module: &mut Module<'_>, end: u32) {
+pub fn extend_memory(module: &mut Module<'_>, end: u32) {
     module.memories[0].minimum = end.div_ceil(PAGE_BYTES).into();
 }
 
 /// Returns a copy of `module` that counts its branches and calls, and the addresses of the counts.
-pub(super) fn with_counters<'a>(
+pub fn with_counters<'a>(
     module: &Module<'a>,
-    linked: &Linked<'_>,
-) -> Result<(Module<'a>, Range<u32>)> {
-    let (count_branch, count_target) = (
-        linked.function("count_branch")?,
-        linked.function("count_target")?,
-    );
+    count_branch: u32,
+    count_target: u32,
+) -> (Module<'a>, Range<u32>) {
     let mut counting = module.clone();
     let mut next = SPARE_MEMORY;
     for (index, function) in (0..).zip(&mut counting.functions) {
@@ -64,11 +59,11 @@ pub(super) fn with_counters<'a>(
         }
     }
     extend_memory(&mut counting, next);
-    Ok((counting, SPARE_MEMORY..next))
+    (counting, SPARE_MEMORY..next)
 }
 
 /// Gives each branch and call its counts, from the memory that `with_counters` has named.
-pub(super) fn attach(module: &mut Module<'_>, memory: &[u8]) {
+pub fn attach(module: &mut Module<'_>, memory: &[u8]) {
     let sites = (module.functions.iter_mut()).flat_map(|it| &mut it.code);
     for (step, site) in sites
         .filter(|it| is_site(it))
@@ -84,7 +79,7 @@ pub(super) fn attach(module: &mut Module<'_>, memory: &[u8]) {
 }
 
 /// Marks the branches that nearly always go one way. An engine moves the other way's code and its spills aside.
-pub(super) fn add_hints(module: &mut Module<'_>) {
+pub fn add_hints(module: &mut Module<'_>) {
     for step in module.functions.iter_mut().flat_map(|it| &mut it.code) {
         let Counts { runs, hits, .. } = step.counts;
         if is_branch(&step.instruction)

@@ -5,14 +5,14 @@ use std::collections::BTreeMap;
 use wasm_encoder::Instruction::{self, *};
 use wasm_encoder::{BlockType, FuncType, ValType};
 
-use super::module::{Function, Module, Step, steps};
-use super::profile::FREQUENT_RUNS;
+use crate::module::{Function, Module, Step, steps};
+use crate::profile::FREQUENT_RUNS;
 
 const MAX_INSTRUCTIONS: usize = 300;
 /// Each round inlines one more level of calls.
 const ROUNDS: usize = 3;
 
-pub(super) fn inline_frequent_calls(module: &mut Module<'_>) {
+pub fn inline_frequent_calls(module: &mut Module<'_>) {
     for _ in 0..ROUNDS {
         let frequent =
             |step: &Step<'_>| step.callee().filter(|_| step.counts.runs >= FREQUENT_RUNS);
