@@ -4,6 +4,7 @@
 
 pub(crate) mod catalog;
 mod directory;
+mod editor;
 mod lock;
 mod markers;
 mod mirror;
@@ -18,6 +19,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use shared::ids::Digest32;
 
 use crate::packages::directory::Directory;
+use crate::packages::editor::Editor;
 pub(crate) use crate::packages::lock::LockError;
 use crate::packages::mirror::Mirror;
 use crate::packages::settings::PackageSettings;
@@ -32,6 +34,7 @@ pub(crate) struct Packages {
     pub(crate) directory: Arc<Directory>,
     /// Absent if downloads are turned off.
     pub(crate) mirror: Option<Mirror>,
+    pub(crate) editor: Editor,
     uploaded: Mutex<HashMap<Digest32, Arc<Metadata>>>,
 }
 
@@ -45,6 +48,7 @@ impl Packages {
         Ok(Self {
             directory: Arc::new(directory),
             mirror: url.map(|url| Mirror::new(url, data_dir.join("packages"))),
+            editor: Editor::new(data_dir.to_owned()),
             uploaded: Mutex::default(),
         })
     }

@@ -20,15 +20,16 @@ use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 use build_pages::{WASM_FEATURES, WASM_TARGET};
+use wasm_editor::counters;
 use wasm_editor::module::Module;
-use wasm_editor::{guesses, inlining, profile};
+use wasm_editor::profile::{self, Profile};
 
 use crate::cache::Inputs;
 use crate::digest::hex_sha256;
 use crate::tools::{read, run, rustc};
 
 /// The module's sources in the runtime's directory.
-const SOURCES: [&str; 10] = [
+const SOURCES: [&str; 11] = [
     "compiler/Cargo.toml",
     "compiler/src",
     "fast-loop/src",
@@ -38,6 +39,7 @@ const SOURCES: [&str; 10] = [
     "package-lock.json",
     "start.js",
     "train.mjs",
+    "training/libraries.profile",
     "training/programs.py",
 ];
 
@@ -105,22 +107,30 @@ fn build_modules(root: &Path, sources: &Path, directory: &Path) -> Result<()> {
     let linked = linker::link(&mut module, &library, pinned::UNUSED_MEMORY)?;
     direct_calls::bypass_trampoline(&mut module)?;
 
-    let (branch, target) = (
-        linked.function("count_branch")?,
-        linked.function("count_target")?,
-    );
-    let (counting, counters) = profile::with_counters(&module, branch, target);
-    fs::write(directory.join("counting.wasm"), counting.encode()?)?;
-    let mut train = Command::new("node");
-    train.arg(sources.join("train.mjs")).arg(directory);
-    run(train.args([counters.start, counters.end].map(|it| it.to_string())))?;
-    profile::attach(&mut module, &read(&directory.join("counts.bin"))?);
+    // The libraries' profile finds functions by their keys, which they get when they are parsed.
+    let bytes = module.encode()?;
+    fs::write(directory.join("linked.wasm"), &bytes)?;
+    let mut module = Module::parse(&bytes)?;
+    train(&mut module, sources, directory)?;
+    let libraries = Profile::decode(&read(&root.join(profile::PATH))?)?;
+    libraries.interpreter.add_to(&mut module);
 
-    profile::add_hints(&mut module);
-    guesses::guess_targets(&mut module);
-    inlining::inline_frequent_calls(&mut module);
+    wasm_editor::optimise(&mut module);
     direct_calls::isolate_indirect_calls(&mut module, linked.interpreter)?;
     fs::write(directory.join("interpreter.wasm"), module.encode()?)?;
+    Ok(())
+}
+
+/// Gives `module` the counts of the programs in plain Python.
+fn train(module: &mut Module<'_>, sources: &Path, directory: &Path) -> Result<()> {
+    let mut counting = module.clone();
+    let addresses = counters::add(&mut counting, counters::SPARE_MEMORY);
+    counters::extend_memory(&mut counting, addresses.end);
+    fs::write(directory.join("counting.wasm"), counting.encode()?)?;
+    let mut node = Command::new("node");
+    node.arg(sources.join("train.mjs")).arg(directory);
+    run(node.args([addresses.start, addresses.end].map(|it| it.to_string())))?;
+    counters::attach(module, &read(&directory.join("counts.bin"))?);
     Ok(())
 }
 

@@ -1,15 +1,15 @@
 //! Direct calls of the functions that a training run has found behind indirect calls.
 //!
-//! The slots that a module fills keep their functions. Libraries and JavaScript only add slots.
+//! The slots that a module fills keep their functions while it runs. Other libraries and JavaScript only add slots.
 
 use wasm_encoder::Instruction::*;
 use wasm_encoder::{BlockType, FuncType, ValType};
 
+use crate::FREQUENT_RUNS;
 use crate::module::{Counts, Module, Step, steps};
-use crate::profile::FREQUENT_RUNS;
 
 /// Makes each frequent indirect call test for its usual target, and call that directly, so that it can be inlined.
-pub fn guess_targets(module: &mut Module<'_>) {
+pub(crate) fn guess_targets(module: &mut Module<'_>) {
     for index in 0..module.functions.len() {
         let slot_variable = module.functions[index].variable_count(&module.types);
         let (mut code, mut variables) = (Vec::new(), 0);
@@ -27,6 +27,11 @@ pub fn guess_targets(module: &mut Module<'_>) {
             code.extend(steps([
                 LocalGet(slot_variable),
                 I32Const(step.counts.target.cast_signed()),
+            ]));
+            if let Some(base) = module.table_base {
+                code.extend(steps([GlobalGet(base), I32Add]));
+            }
+            code.extend(steps([
                 I32Eq,
                 If(result.map_or(BlockType::Empty, BlockType::Result)),
             ]));

@@ -5,14 +5,14 @@ use std::collections::BTreeMap;
 use wasm_encoder::Instruction::{self, *};
 use wasm_encoder::{BlockType, FuncType, ValType};
 
+use crate::FREQUENT_RUNS;
 use crate::module::{Function, Module, Step, steps};
-use crate::profile::FREQUENT_RUNS;
 
 const MAX_INSTRUCTIONS: usize = 300;
 /// Each round inlines one more level of calls.
 const ROUNDS: usize = 3;
 
-pub fn inline_frequent_calls(module: &mut Module<'_>) {
+pub(crate) fn inline_frequent_calls(module: &mut Module<'_>) {
     for _ in 0..ROUNDS {
         let frequent =
             |step: &Step<'_>| step.callee().filter(|_| step.counts.runs >= FREQUENT_RUNS);
@@ -52,10 +52,15 @@ fn can_inline(callee: &Function<'_>, signature: &FuncType) -> bool {
     (1..=MAX_INSTRUCTIONS).contains(&callee.code.iter().map(weight).sum())
         && signature.results().len() <= 1
         && callee.locals.iter().all(|it| zero(*it).is_some())
-        && !callee
-            .code
-            .iter()
-            .any(|it| matches!(it.instruction, Try(_)))
+        && callee.code.iter().all(is_movable)
+}
+
+/// `inlined` does not translate handlers of exceptions, and a tail call would leave the caller.
+fn is_movable(step: &Step<'_>) -> bool {
+    !matches!(
+        step.instruction,
+        Try(_) | TryTable(..) | ReturnCall(_) | ReturnCallIndirect { .. } | ReturnCallRef(_)
+    )
 }
 
 /// Counts each target of a `br_table` as an instruction, because an engine compiles each copy of it.

@@ -3,7 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, bail, ensure};
+use flate2::Crc;
 use wasm_encoder::reencode::{Reencode, RoundtripReencoder};
 use wasm_encoder::{
     BranchHint, BranchHints, CodeSection, ConstExpr, DataCountSection, DataSection, Encode,
@@ -13,6 +14,7 @@ use wasm_encoder::{
 };
 use wasmparser::{
     DataKind, ElementItems, ElementKind, FunctionBody, Operator, Parser, Payload, TypeRef,
+    ValidPayload, Validator, WasmFeatures,
 };
 
 /// V8 inlines no function with so many bytes, and each instruction has at least one.
@@ -27,12 +29,30 @@ pub struct Step<'a> {
     pub hint: Option<bool>,
 }
 
-/// The crate's `profile::Site`.
+/// The counts of a branch or a call, as they lie in the memory of a training run.
 #[derive(Debug, Clone, Copy, Default)]
+#[repr(C)]
 pub struct Counts {
     pub runs: u32,
+    /// How often a branch was taken, or by how many calls `target` leads over all other targets together.
     pub hits: u32,
+    /// The usual slot of an indirect call, as in `Module::slots`.
     pub target: u32,
+}
+
+impl Counts {
+    /// Returns the counts of two training runs together.
+    pub(crate) fn merged(self, other: Self) -> Self {
+        let leader = if self.hits >= other.hits { self } else { other };
+        Self {
+            runs: self.runs.saturating_add(other.runs),
+            hits: match self.target == other.target {
+                true => self.hits.saturating_add(other.hits),
+                false => self.hits.abs_diff(other.hits),
+            },
+            target: leader.target,
+        }
+    }
 }
 
 impl<'a> From<Instruction<'a>> for Step<'a> {
@@ -53,6 +73,19 @@ impl Step<'_> {
         };
         Some(index)
     }
+
+    pub(crate) const fn is_branch(&self) -> bool {
+        matches!(self.instruction, Instruction::If(_) | Instruction::BrIf(_))
+    }
+
+    pub const fn is_indirect_call(&self) -> bool {
+        matches!(self.instruction, Instruction::CallIndirect { .. })
+    }
+
+    /// Returns whether a training run counts this instruction.
+    pub(crate) const fn is_site(&self) -> bool {
+        self.is_branch() || self.callee().is_some() || self.is_indirect_call()
+    }
 }
 
 pub fn steps<'a>(code: impl IntoIterator<Item = Instruction<'a>>) -> Vec<Step<'a>> {
@@ -69,13 +102,17 @@ pub const fn aligned(offset: u64, bytes: u32) -> MemArg {
     }
 }
 
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 pub struct Function<'a> {
     pub type_index: u32,
     /// The local variables after the parameters.
     pub locals: Vec<ValType>,
-    /// Empty for an imported function.
+    /// Empty for an imported function, and for one that is still `encoded`.
     pub code: Vec<Step<'a>>,
+    /// A hash of the opcodes that were parsed, and of the number of earlier functions with the same ones. Another
+    /// build of the same source has other indices and addresses, but mostly the same keys.
+    pub key: u32,
+    pub encoded: Option<&'a [u8]>,
 }
 
 impl Function<'_> {
@@ -131,13 +168,20 @@ pub struct Module<'a> {
     pub exports: Vec<(&'a str, ExportKind, u32)>,
     /// The function in each slot of the first table, as the module initialises it.
     pub slots: BTreeMap<u32, u32>,
+    /// The global from which a library's `slots` count.
+    pub(crate) table_base: Option<u32>,
     pub memories: Vec<MemoryType>,
     /// The address and content of each data segment.
-    pub data: Vec<(u32, &'a [u8])>,
+    pub data: Vec<(ConstExpr, &'a [u8])>,
 }
 
 impl<'a> Module<'a> {
     pub fn parse(bytes: &'a [u8]) -> Result<Self> {
+        Self::parse_where(bytes, |_| true)
+    }
+
+    /// Decodes only the functions whose keys are wanted. Decoded code takes about twenty times the memory.
+    pub(crate) fn parse_where(bytes: &'a [u8], is_wanted: impl Fn(u32) -> bool) -> Result<Self> {
         let mut module = Self::default();
         let mut bodies = Vec::new();
         for payload in Parser::new(0).parse_all(bytes) {
@@ -153,8 +197,16 @@ impl<'a> Module<'a> {
             }
         }
         let defined = module.functions.iter_mut().skip(module.imports.len());
+        let mut twins = BTreeMap::new();
         for (function, body) in defined.zip(bodies) {
-            read_body(function, &body)?;
+            let opcodes = hash_of_opcodes(&body)?;
+            let count = twins.entry(opcodes).or_insert(0);
+            function.key = opcodes.wrapping_add(*count);
+            *count += 1;
+            match is_wanted(function.key) {
+                true => read_body(function, &body)?,
+                false => function.encoded = Some(body.as_bytes()),
+            }
         }
         Ok(module)
     }
@@ -163,8 +215,7 @@ impl<'a> Module<'a> {
     fn read_section(&mut self, payload: Payload<'a>) -> Result<()> {
         let without_code = |type_index| Function {
             type_index,
-            locals: Vec::new(),
-            code: Vec::new(),
+            ..Function::default()
         };
         match payload {
             Payload::TypeSection(types) => {
@@ -217,7 +268,7 @@ impl<'a> Module<'a> {
                     if let ElementKind::Active { offset_expr, .. } = element.kind
                         && let ElementItems::Functions(functions) = element.items
                     {
-                        for (slot, function) in (constant(&offset_expr)?..).zip(functions) {
+                        for (slot, function) in (self.first_slot(&offset_expr)?..).zip(functions) {
                             self.slots.insert(slot, function?);
                         }
                     }
@@ -229,12 +280,26 @@ impl<'a> Module<'a> {
                     let DataKind::Active { offset_expr, .. } = segment.kind else {
                         bail!("a passive data segment was not expected");
                     };
-                    self.data.push((constant(&offset_expr)?, segment.data));
+                    let address = RoundtripReencoder.const_expr(offset_expr)?;
+                    self.data.push((address, segment.data));
                 }
             }
             _ => {}
         }
         Ok(())
+    }
+
+    /// A library has one segment, which starts where the loader says.
+    #[expect(clippy::wildcard_enum_match_arm, reason = "`constant` rejects them")]
+    fn first_slot(&mut self, offset: &wasmparser::ConstExpr<'_>) -> Result<u32> {
+        ensure!(self.table_base.is_none(), "one segment was expected");
+        match offset.get_operators_reader().read()? {
+            Operator::GlobalGet { global_index } if self.slots.is_empty() => {
+                self.table_base = Some(global_index);
+                Ok(0)
+            }
+            _ => constant(offset),
+        }
     }
 
     /// Returns the index of an exported function or global.
@@ -276,8 +341,8 @@ impl<'a> Module<'a> {
         let type_index = self.add_type(signature);
         self.add(Function {
             type_index,
-            locals: Vec::new(),
             code: steps(code),
+            ..Function::default()
         })
     }
 
@@ -370,8 +435,7 @@ impl<'a> Module<'a> {
             } else if is(SectionId::Data) {
                 let mut data = DataSection::new();
                 for (address, bytes) in &self.data {
-                    let address = ConstExpr::i32_const(address.cast_signed());
-                    data.active(0, &address, bytes.iter().copied());
+                    data.active(0, address, bytes.iter().copied());
                 }
                 output.section(&data);
             } else {
@@ -381,9 +445,28 @@ impl<'a> Module<'a> {
         Ok(output.finish())
     }
 
+    /// Encodes the module, and fails where an engine would. Functions that were never decoded are not checked again.
+    pub(crate) fn encode_and_validate(&self) -> Result<Vec<u8>> {
+        let bytes = self.encode()?;
+        let mut validator = Validator::new_with_features(WasmFeatures::all());
+        for payload in Parser::new(0).parse_all(&bytes) {
+            if let ValidPayload::Func(function, body) = validator.payload(&payload?)?
+                && self.functions[function.index as usize].encoded.is_none()
+            {
+                let mut function = function.into_validator(Default::default());
+                function.validate(&body)?;
+            }
+        }
+        Ok(bytes)
+    }
+
     fn encode_code(&self) -> Result<(BranchHints, CodeSection)> {
         let (mut all_hints, mut code) = (BranchHints::new(), CodeSection::new());
         for (index, function) in (0..).zip(&self.functions).skip(self.imports.len()) {
+            if let Some(body) = function.encoded {
+                code.raw(body);
+                continue;
+            }
             let locals = function.locals.iter().copied();
             let mut body = wasm_encoder::Function::new_with_locals_types(locals);
             let mut hints = Vec::new();
@@ -403,6 +486,15 @@ impl<'a> Module<'a> {
         }
         Ok((all_hints, code))
     }
+}
+
+/// Stops at an instruction that the parser does not know, such as one of SIMD.
+fn hash_of_opcodes(body: &FunctionBody<'_>) -> Result<u32> {
+    let operators = body.get_operators_reader()?.into_iter_with_offsets();
+    let opcode = |(_, offset)| body.as_bytes()[(offset - body.range().start) as usize];
+    let mut hash = Crc::new();
+    hash.update(&Vec::from_iter(operators.map_while(Result::ok).map(opcode)));
+    Ok(hash.sum())
 }
 
 fn read_body<'a>(function: &mut Function<'a>, body: &FunctionBody<'a>) -> Result<()> {

@@ -1,92 +1,145 @@
-//! The profile: counters for the training run, and the branch hints that follow from their counts.
+//! The stored counts of a training run with the scientific libraries, which `cargo xtask profile` makes.
+//!
+//! Counts belong to a function's `key`, and not to its index. So they still fit the functions that another build of a
+//! library has left as they were, and those of the interpreter after a change in the fast loop.
 
-use std::ops::Range;
+use std::collections::{BTreeMap, BTreeSet};
+use std::io::{Read, Write};
 
-use wasm_encoder::Instruction::{self, *};
+use anyhow::Result;
+use flate2::Compression;
+use flate2::read::DeflateDecoder;
+use flate2::write::DeflateEncoder;
+use serde::{Deserialize, Serialize};
 
-use crate::module::{Counts, Module, Step, steps};
+use crate::module::{Counts, Module, Step};
+use crate::{FREQUENT_RUNS, hints, wheel};
 
-const PAGE_BYTES: u32 = 64 << 10;
-/// An address far above the heap of a training run.
-pub const SPARE_MEMORY: u32 = 512 << 20;
-const SITE_BYTES: usize = size_of::<Counts>();
+/// The profile's file, relative to the repository.
+pub const PATH: &str = "worker-wasm/languages/python/training/libraries.profile";
 
-/// A call that has run this often is worth more code.
-pub const FREQUENT_RUNS: u32 = 10_000;
+/// A library whose branches and calls have run less often together stays as it is.
+const MIN_LIBRARY_RUNS: u64 = 100_000;
 
-/// A branch gets a hint if it has run this often, and has gone the other way at most once in `MAX_EXCEPTIONS` runs.
-const MIN_RUNS: u32 = 100;
-const MAX_EXCEPTIONS: u32 = 50;
-
-fn is_branch(instruction: &Instruction<'_>) -> bool {
-    matches!(instruction, If(_) | BrIf(_))
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub struct Profile {
+    /// The SHA-256, in hexadecimal, of each published wheel that the profile is meant for.
+    pub wheels: BTreeSet<String>,
+    pub interpreter: ModuleProfile,
+    /// By the library's path in its wheel.
+    pub libraries: BTreeMap<String, ModuleProfile>,
 }
 
-fn is_site(step: &Step<'_>) -> bool {
-    is_branch(&step.instruction) || matches!(step.instruction, Call(_) | CallIndirect { .. })
+/// The branches and calls of each frequent function, by its key. A frequent callee may have none.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub struct ModuleProfile(BTreeMap<u32, Vec<Site>>);
+
+/// `Counts`, of which only the magnitudes are kept so that they compress well.
+#[derive(Debug, Serialize, Deserialize)]
+struct Site {
+    /// The number of bits of `hits`, and of the other runs.
+    hits: u8,
+    others: u8,
+    /// The key of the function in the slot `target`, or zero.
+    target: u32,
 }
 
-/// Makes the memory reach up to the address `end`. The heap grows into that only when it needs to.
-pub fn extend_memory(module: &mut Module<'_>, end: u32) {
-    module.memories[0].minimum = end.div_ceil(PAGE_BYTES).into();
+impl Profile {
+    pub fn decode(bytes: &[u8]) -> Result<Self> {
+        let mut plain = Vec::new();
+        DeflateDecoder::new(bytes).read_to_end(&mut plain)?;
+        Ok(postcard::from_bytes(&plain)?)
+    }
+
+    pub fn encode(&self) -> Result<Vec<u8>> {
+        let mut encoder = DeflateEncoder::new(Vec::new(), Compression::best());
+        encoder.write_all(&postcard::to_vec(self)?)?;
+        Ok(encoder.finish()?)
+    }
+
+    /// Returns a wheel whose libraries are optimised. They keep their imports and exports, so they fit any interpreter
+    /// that the original fits.
+    pub fn edit_wheel(&self, original: &[u8]) -> Result<Vec<u8>> {
+        let is_profiled = |path: &str| self.libraries.contains_key(path);
+        let edit = |path: &str, library: &[u8]| self.libraries[path].edit_library(library);
+        wheel::with_edited_files(original, is_profiled, edit)
+    }
 }
 
-/// Returns a copy of `module` that counts its branches and calls, and the addresses of the counts.
-pub fn with_counters<'a>(
-    module: &Module<'a>,
-    count_branch: u32,
-    count_target: u32,
-) -> (Module<'a>, Range<u32>) {
-    let mut counting = module.clone();
-    let mut next = SPARE_MEMORY;
-    for (index, function) in (0..).zip(&mut counting.functions) {
-        let is_counter = index == count_branch || index == count_target;
-        for step in std::mem::take(&mut function.code) {
-            if is_site(&step) {
-                let site = I32Const(next.cast_signed());
-                next += SITE_BYTES as u32;
-                function.code.extend(if is_counter {
-                    Vec::new()
-                } else if is_branch(&step.instruction) {
-                    steps([site, Call(count_branch)])
-                } else if step.callee().is_some() {
-                    steps([I32Const(0), site, Call(count_branch), Drop])
-                } else {
-                    steps([site, Call(count_target)])
-                });
+impl ModuleProfile {
+    /// Takes the counts of `module`. Returns `None` if it has hardly run.
+    pub fn of(module: &Module<'_>) -> Option<Self> {
+        let key_of = |index: u32| module.functions[index as usize].key;
+        let in_table = |step: &Step<'_>| {
+            let is_frequent = step.is_indirect_call() && step.counts.runs >= FREQUENT_RUNS;
+            let function = module.slots.get(&step.counts.target);
+            function.copied().filter(|_| is_frequent)
+        };
+        let (mut functions, mut total) = (BTreeMap::new(), 0);
+        for function in &module.functions {
+            let sites = || function.code.iter().filter(|it| it.is_site());
+            if sites().all(|it| it.counts.runs < hints::MIN_RUNS) {
+                continue;
             }
-            function.code.push(step);
+            total += sites().map(|it| u64::from(it.counts.runs)).sum::<u64>();
+            let stored = |it| Site::of(it, in_table(it).map_or(0, key_of));
+            functions.insert(function.key, sites().map(stored).collect());
+            let frequent = sites().filter(|it| it.counts.runs >= FREQUENT_RUNS);
+            for callee in frequent.filter_map(|it| it.callee().or_else(|| in_table(it))) {
+                functions.entry(key_of(callee)).or_default();
+            }
+        }
+        (total >= MIN_LIBRARY_RUNS).then_some(Self(functions))
+    }
+
+    /// Adds these counts to those that `module` has.
+    pub fn add_to(&self, module: &mut Module<'_>) {
+        let keyed = |(slot, index): (&u32, &u32)| (module.functions[*index as usize].key, *slot);
+        let slots = BTreeMap::from_iter(module.slots.iter().map(keyed));
+        for function in &mut module.functions {
+            let Some(sites) = self.0.get(&function.key) else {
+                continue;
+            };
+            let steps = function.code.iter_mut().filter(|it| it.is_site());
+            for (step, site) in steps.zip(sites) {
+                let mut counts = site.counts();
+                if step.is_indirect_call() {
+                    match slots.get(&site.target).filter(|_| site.target != 0) {
+                        Some(slot) => counts.target = *slot,
+                        None => counts.hits = 0,
+                    }
+                }
+                step.counts = step.counts.merged(counts);
+            }
         }
     }
-    extend_memory(&mut counting, next);
-    (counting, SPARE_MEMORY..next)
-}
 
-/// Gives each branch and call its counts, from the memory that `with_counters` has named.
-pub fn attach(module: &mut Module<'_>, memory: &[u8]) {
-    let sites = (module.functions.iter_mut()).flat_map(|it| &mut it.code);
-    for (step, site) in sites
-        .filter(|it| is_site(it))
-        .zip(memory.chunks(SITE_BYTES))
-    {
-        let word = |index: usize| u32::from_le_bytes(site.as_chunks().0[index]);
-        step.counts = Counts {
-            runs: word(0),
-            hits: word(1),
-            target: word(2),
-        };
+    pub(crate) fn edit_library(&self, original: &[u8]) -> Result<Vec<u8>> {
+        let mut module = Module::parse_where(original, |key| self.0.contains_key(&key))?;
+        self.add_to(&mut module);
+        crate::optimise(&mut module);
+        module.encode_and_validate()
     }
 }
 
-/// Marks the branches that nearly always go one way. An engine moves the other way's code and its spills aside.
-pub fn add_hints(module: &mut Module<'_>) {
-    for step in module.functions.iter_mut().flat_map(|it| &mut it.code) {
+impl Site {
+    fn of(step: &Step<'_>, target: u32) -> Self {
         let Counts { runs, hits, .. } = step.counts;
-        if is_branch(&step.instruction)
-            && runs >= MIN_RUNS
-            && hits.min(runs - hits) <= runs / MAX_EXCEPTIONS
-        {
-            step.hint = Some(hits > runs / 2);
+        let bits = |count: u32| count.bit_width() as u8;
+        Self {
+            hits: bits(hits),
+            others: bits(runs.saturating_sub(hits)),
+            target,
+        }
+    }
+
+    /// Returns the middle of each magnitude's range.
+    fn counts(&self) -> Counts {
+        let count = |bits: u8| ((3_u64 << bits) >> 2) as u32;
+        Counts {
+            runs: count(self.hits).saturating_add(count(self.others)),
+            hits: count(self.hits),
+            target: 0,
         }
     }
 }

@@ -10,6 +10,8 @@ import { brotliDecompressSync } from 'node:zlib';
 const root = join(import.meta.dirname, '../../..');
 const pack = brotliDecompressSync(readFileSync(process.env.PYTHON_PACK ?? join(root, 'dist/python.pack')));
 const mirror = process.env.PYTHON_WHEELS ?? join(root, 'target/python-wheels');
+/** The same wheels as a server edits them. */
+export const served = process.env.SERVED_WHEELS ?? join(mirror, 'served');
 export const nativePython = join(mirror, '../python-client/bin/python');
 /** NumPy's loops for AVX-512 are no reference: with them, `power.reduce` and `arctan2.reduce` skip elements. */
 const nativeVariables = { ...process.env, NPY_DISABLE_CPU_FEATURES: 'X86_V4' };
@@ -41,9 +43,11 @@ function filesOf(contents) {
  * @param {string[]} names
  */
 export function wheels(...names) {
-  const files = readdirSync(mirror).filter((file) => names.includes(file.split('-')[0]));
-  return Object.fromEntries(files.map((file) => [`:wheels/${file.split('-')[0]}.whl`, readFileSync(join(mirror, file))]));
+  const files = readdirSync(served).filter((file) => names.includes(file.split('-')[0]));
+  return Object.fromEntries(files.map((file) => [`:wheels/${file.split('-')[0]}.whl`, readFileSync(join(served, file))]));
 }
+
+export const scientificWheels = () => wheels('numpy', 'scipy', 'pandas', 'scikit_learn', 'joblib', 'threadpoolctl', 'python_dateutil', 'pytz', 'six', 'tzdata');
 
 /**
  * Returns a wheel with these files.
@@ -58,10 +62,10 @@ sys.stdout.buffer.write(data.getvalue())`;
   return execFileSync('python3', ['-c', script], { input: JSON.stringify(members) });
 }
 
-/** Returns NumPy's own browser wheel, which is newer than Pyodide's build. */
-export function numpyFromPypi() {
-  const [file] = readdirSync(join(mirror, 'pypi'));
-  return { ':wheels/numpy.whl': readFileSync(join(mirror, 'pypi', file)) };
+/** Returns NumPy's own browser wheel, which is newer than Pyodide's build. No server applies the profile to it. */
+export function numpyFromPypi(hasProfile = false) {
+  const directory = join(hasProfile ? served : mirror, 'pypi');
+  return { ':wheels/numpy.whl': readFileSync(join(directory, readdirSync(directory)[0])) };
 }
 
 /**

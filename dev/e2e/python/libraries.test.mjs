@@ -5,9 +5,9 @@ import { inflateRawSync } from 'node:zlib';
 import { program, wheels } from './executor.mjs';
 
 const scripts = ['source.js', 'zip.js', 'side-module.js', 'libraries.js'].map((it) => program(`../../../worker-wasm/languages/python/${it}`));
-const { leb128, prepareLibrary, Source, WASM_HEADER, zipMembers } = new Function(
+const { leb128, prepareLibrary, SideModule, Source, WASM_HEADER, WasmReader, zipMembers } = new Function(
   'inflateRaw',
-  `${scripts.join('\n')}\ninflate = (_, packed) => inflateRaw(packed);\nreturn { leb128, prepareLibrary, Source, WASM_HEADER, zipMembers };`,
+  `${scripts.join('\n')}\ninflate = (_, packed) => inflateRaw(packed);\nreturn { leb128, prepareLibrary, SideModule, Source, WASM_HEADER, WasmReader, zipMembers };`,
 )(inflateRawSync);
 
 const sized = (bytes) => [...leb128(bytes.length), ...bytes];
@@ -72,4 +72,20 @@ test('the largest libraries of pandas have the long loop', () => {
   const originals = members.filter(({ path }) => /\/(hashtable|index|offsets)\.[^/]*\.so$/.test(path)).map((it) => it.read());
   const prepared = originals.map(prepareLibrary);
   assert.deepEqual(prepared.map((it, at) => it.exportsOnlyConstants && it.binary !== originals[at] && WebAssembly.validate(it.binary)), [true, true, true]);
+});
+
+test('each hint of an edited library is at a branch, also after the device has edited it', () => {
+  const members = Object.values(wheels('numpy', 'pandas', 'scipy', 'scikit_learn')).flatMap((it) => zipMembers(new Source(it)));
+  const opcodes = members.filter(({ path }) => path.endsWith('.so')).flatMap((member) => {
+    const { binary } = prepareLibrary(member.read());
+    const [hints] = WebAssembly.Module.customSections(new WebAssembly.Module(binary), 'metadata.code.branch_hint');
+    if (hints === undefined) return [];
+    const { bodies, importedFunctions } = new SideModule(binary);
+    return new WasmReader(new Uint8Array(hints)).list((reader) => {
+      const body = bodies[reader.number() - importedFunctions];
+      return reader.list(() => [body[reader.number()], reader.sized()][0]);
+    }).flat();
+  });
+  assert.ok(opcodes.length > 10_000);
+  assert.deepEqual(new Set(opcodes), new Set([0x04, 0x0d]));
 });

@@ -16,16 +16,16 @@ sys.stdout.buffer.write(data.getvalue())`;
 }
 
 const runner = ['pytest', 'pluggy', 'iniconfig', 'packaging', 'pygments'].map((name) => [`:wheels/${name}.whl`, installedWheel(name)]);
-const files = { ...numpyFromPypi(), ...Object.fromEntries(runner) };
 
-async function runTests(hasFronts) {
+async function runTests(isTuned) {
+  const files = { ...numpyFromPypi(isTuned), ...Object.fromEntries(runner) };
   const { call } = await startExecutor();
-  const result = await call(job(program('own_tests.py'), { files, args: { has_fronts: hasFronts } }));
+  const result = await call(job(program('own_tests.py'), { files, args: { has_fronts: isTuned } }));
   assert.equal(result.error, undefined, result.stack);
   return result;
 }
 
-test("NumPy's own tests have the same outcomes without the fronts", async (t) => {
+test("NumPy's own tests have the same outcomes without the fronts and the profile", async (t) => {
   const [fronted, plain] = [await runTests(true), await runTests(false)];
   assert.deepEqual(fronted.outcomes, plain.outcomes);
   const { passed = [], failed = [] } = Object.groupBy(Object.entries(plain.outcomes), ([, outcome]) => outcome);

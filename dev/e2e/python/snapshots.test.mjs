@@ -2,11 +2,11 @@
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { test } from 'node:test';
-import { job, newDevice, program, startExecutor, startOn, wheel, wheels } from './executor.mjs';
+import { job, newDevice, program, scientificWheels, startExecutor, startOn, wheel, wheels } from './executor.mjs';
 
 const UPLOADED = `:wheels/${'a'.repeat(64)}.whl`;
 const uploadedName = (name) => `:wheels/${createHash('sha256').update(name).digest('hex')}.whl`;
-const SCIENCE = wheels('scikit_learn', 'scipy', 'numpy', 'joblib', 'threadpoolctl', 'pandas', 'python_dateutil', 'six', 'pytz', 'tzdata');
+const SCIENCE = scientificWheels();
 const OWN = {
   ':wheels/own.whl': wheel({
     'own.py': `import os, time

@@ -25,6 +25,7 @@ mod newer_caddy;
 mod oldest_browsers;
 mod package;
 mod phases;
+mod profile;
 mod python_wheels;
 mod reproduce;
 mod soak;
@@ -91,6 +92,8 @@ enum Command {
     Editor(editor::Args),
     /// Rebuild the `Math` of checked jobs after a change in worker-wasm/libm/.
     Math,
+    /// Train the profile of Python's scientific libraries again, after a change of their wheels.
+    Profile,
     /// Check repository rules: pure crates, import cycles, module headers, and links, names and routes in the
     /// docs.
     Tidy,
@@ -122,6 +125,7 @@ fn main() -> Result<()> {
         Command::Vectors(args) => vectors::run(&args),
         Command::Editor(args) => editor::run(&args),
         Command::Math => math::run(),
+        Command::Profile => profile::run(),
         Command::Tidy => tidy::run(),
         Command::Deny(args) => deny::run(&args),
         Command::Reproduce => reproduce::run(),

@@ -11,6 +11,8 @@ use axum::extract::State;
 use futures_util::future::try_join_all;
 use http_api::PackageList;
 use http_api::validation::{Found, Package};
+use sdk::FileDigest;
+use shared::ids::Digest32;
 use store::blobs::{BlobError, FileDraft, ReadableFile, ReadableFiles, Reader};
 
 use crate::api::extract::ApiClient;
@@ -105,16 +107,21 @@ async fn uploaded_wheel(
 /// Stores one of the server's wheels as a file of the client, so that the job references it like any other file.
 async fn store_for(app: &App, client: &ApiClient, wheel: &Wheel) -> Result<ReadableFile, ApiError> {
     let reader = Reader::NewJob(client.owner());
-    if let Some(hash) = wheel.hash()
-        && let Some(file) = app.storage.file(hash, &reader).await?
-    {
+    let published = hash_of(wheel).await?;
+    let edited = app.packages.editor.edited(published, path_of(app, wheel));
+    let edited = edited.await?;
+    let hash = edited.as_ref().map_or(published, |it| it.hash);
+    if let Some(file) = app.storage.file(hash, &reader).await? {
         return Ok(file);
     }
     let path = path_of(app, wheel).await?;
     let (storage, account) = (Arc::clone(&app.storage), client.account(app).await?);
     let copy = move || {
         let mut draft = FileDraft::new(&storage, account)?;
-        io::copy(&mut File::open(path)?, &mut draft)?;
+        match edited {
+            Some(edited) => edited.copy_to(&mut draft)?,
+            None => io::copy(&mut File::open(path)?, &mut draft)?,
+        };
         Ok::<_, BlobError>(draft)
     };
     let draft = tokio::task::spawn_blocking(copy).await;
@@ -122,11 +129,22 @@ async fn store_for(app: &App, client: &ApiClient, wheel: &Wheel) -> Result<Reada
     let (stored, _) = Arc::clone(&app.storage)
         .add_file(draft, client.owner(), None)
         .await?;
-    if let Source::Directory { hash, .. } = &wheel.source {
-        hash.get_or_init(|| stored.hash);
-    }
     let file = app.storage.file(stored.hash, &reader).await?;
     file.ok_or_else(|| ApiError::MissingFiles(vec![stored.hash]))
+}
+
+async fn hash_of(wheel: &Wheel) -> Result<Digest32, ApiError> {
+    let (path, known) = match &wheel.source {
+        Source::Lock { hash, .. } => return Ok(*hash),
+        Source::Directory { path, hash } => (path.clone(), hash),
+    };
+    if let Some(hash) = known.get() {
+        return Ok(*hash);
+    }
+    let digest = tokio::task::spawn_blocking(move || FileDigest::of(File::open(path)?)).await;
+    let digest = digest.map_err(|_| ApiError::Internal)?;
+    let hash = digest.map_err(BlobError::from)?.hash;
+    Ok(*known.get_or_init(|| hash))
 }
 
 async fn path_of(app: &App, wheel: &Wheel) -> Result<PathBuf, ApiError> {

@@ -33,14 +33,6 @@ pub(crate) enum Source {
 }
 
 impl Wheel {
-    /// Returns the wheel's SHA-256, if that is known without reading the file.
-    pub(crate) fn hash(&self) -> Option<Digest32> {
-        match &self.source {
-            Source::Directory { hash, .. } => hash.get().copied(),
-            Source::Lock { hash, .. } => Some(*hash),
-        }
-    }
-
     const fn is_local(&self) -> bool {
         matches!(self.source, Source::Directory { .. })
     }

@@ -188,6 +188,43 @@ async fn operators_newest_wheel_overrides_the_mirror() {
     assert!(mirror.requests().is_empty());
 }
 
+mod scientific {
+    use testkit::artifacts::{python_wheels, root};
+    use wasm_editor::profile::{self, Profile};
+
+    use super::*;
+
+    const NUMPY: &str = "numpy-2.4.3-cp314-cp314-pyemscripten_2026_0_wasm32.whl";
+
+    #[tokio::test]
+    async fn only_a_published_wheel_is_edited_and_each_server_gives_the_same_bytes() {
+        let published = fs::read(python_wheels().unwrap().join(NUMPY)).unwrap();
+        let profile = Profile::decode(&fs::read(root().join(profile::PATH)).unwrap()).unwrap();
+        let edited = profile.edit_wheel(&published).unwrap();
+        assert!(edited.len() > published.len());
+        let mut repacked = zip::ZipWriter::new_append(Cursor::new(published.clone())).unwrap();
+        repacked.set_comment("of the operator").unwrap();
+        let repacked = repacked.finish().unwrap().into_inner();
+
+        let mirror = PackageMirror::scientific().unwrap();
+        let offline = async |wheel: &[u8]| {
+            let data = TempDir::new().unwrap();
+            fs::create_dir(data.path().join("wheels")).unwrap();
+            fs::write(data.path().join("wheels").join(NUMPY), wheel).unwrap();
+            TestServer::on(data, &[("PYTHON_PACKAGES_URL", "off")]).await
+        };
+        for (server, expected) in [
+            (server_on(TempDir::new().unwrap(), &mirror).await, &edited),
+            (offline(&published).await, &edited),
+            (offline(&repacked).await, &repacked),
+        ] {
+            tokio::join!(accepts(&server, "numpy==2.4.3"), accepts(&server, "numpy"));
+            assert!(has_file(&server, expected).await);
+            assert!(!has_file(&server, &published).await);
+        }
+    }
+}
+
 #[test]
 fn missing_package_lock_file_prevents_startup() {
     let directory = TempDir::new().unwrap();

@@ -82,8 +82,7 @@ pub(super) fn isolate_indirect_calls(module: &mut Module<'_>, function: u32) -> 
             if !seen.insert(index) || !callee.may_be_inlined() {
                 continue;
             }
-            let is_indirect = |it: &Step<'_>| matches!(it.instruction, CallIndirect { .. });
-            match callee.code.iter().any(is_indirect) {
+            match callee.code.iter().any(Step::is_indirect_call) {
                 true => callee.prevent_inlining(),
                 false => callers.push(index),
             }
@@ -100,7 +99,7 @@ fn add_stub(module: &mut Module<'_>, type_index: u32) -> Result<u32> {
     code.extend([indirect(type_index), End]);
     Ok(module.add(Function {
         type_index: module.type_index(&FuncType::new(operands, callee.results().to_vec()))?,
-        locals: Vec::new(),
         code: steps(code),
+        ..Function::default()
     }))
 }

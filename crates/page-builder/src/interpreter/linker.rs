@@ -41,7 +41,7 @@ pub(super) fn link<'a>(
         end.is_some_and(|(_, end)| end <= memory.end),
         "the data of fast-loop does not fit into {memory:?}"
     );
-    module.data.extend(&library.data);
+    module.data.extend_from_slice(&library.data);
 
     // What a call of each of the library's functions becomes.
     let mut calls = Vec::new();

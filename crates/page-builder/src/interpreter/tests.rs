@@ -80,8 +80,8 @@ fn with_variant<T>(source: &Path, flags: &[&str], run: impl FnOnce(&Path) -> T) 
     let directory = tempfile::tempdir().unwrap();
     let guarded = read(&built().join("guarded.wasm")).unwrap();
     let mut module = Module::parse(&guarded).unwrap();
-    let memory = profile::SPARE_MEMORY..profile::SPARE_MEMORY + (1 << 20);
-    profile::extend_memory(&mut module, memory.end);
+    let memory = counters::SPARE_MEMORY..counters::SPARE_MEMORY + (1 << 20);
+    counters::extend_memory(&mut module, memory.end);
     let library = compile(source, &module, memory.start, flags, directory.path()).unwrap();
     let linked = linker::link(&mut module, &library, memory).unwrap();
     if let Ok(index) = linked.function("fast_loop_cases") {

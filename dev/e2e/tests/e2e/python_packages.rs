@@ -199,7 +199,7 @@ mod sweep {
 
 mod numpys_own_tests {
     #[test]
-    fn have_the_same_outcomes_without_the_fronts() -> anyhow::Result<()> {
+    fn have_the_same_outcomes_without_the_fronts_and_the_profile() -> anyhow::Result<()> {
         super::test_in_node("dev/e2e/python/own_tests.test.mjs")
     }
 }

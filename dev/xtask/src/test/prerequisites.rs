@@ -7,7 +7,7 @@ use devenv::artifacts::{PYTHON_VERSIONS, RECOMMENDED_PYTHON, trunk_directory};
 
 use crate::{
     axe, clients, cross, debian_browsers, deploy_matrix, interpreters, oldest_browsers, package,
-    python_wheels, tools, wasm, windows_python,
+    profile, python_wheels, tools, wasm, windows_python,
 };
 
 /// A prerequisite of a test. The variants are prepared in order, so that system packages precede downloads and builds.
@@ -49,6 +49,8 @@ pub(super) enum Need {
     PackageTools,
     Axe,
     Wheels,
+    /// Those wheels as a server edits them.
+    ServedWheels,
     Pages,
     WasmCheck,
     /// Wine, and a Python for Windows.
@@ -82,7 +84,12 @@ impl Need {
     pub(super) fn is_download(self) -> bool {
         !matches!(
             self,
-            Self::Trunk | Self::Pages | Self::WasmCheck | Self::Wine | Self::Arm
+            Self::Trunk
+                | Self::ServedWheels
+                | Self::Pages
+                | Self::WasmCheck
+                | Self::Wine
+                | Self::Arm
         )
     }
 
@@ -132,6 +139,7 @@ impl Need {
             }
             Self::Axe => axe::ensure(),
             Self::Wheels => clients::ensure().and_then(|()| python_wheels::ensure()),
+            Self::ServedWheels => profile::serve_wheels(),
             Self::Pages => wasm::build(pages),
             Self::WasmCheck => wasm::build_check(),
             Self::WindowsPython => windows_python::ensure(),

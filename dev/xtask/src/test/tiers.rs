@@ -44,7 +44,8 @@ const ROWS: &[Row] = {
         (&["*::oldest_browsers"], Extended, &[Firefox, OldestBrowsers]),
         (&["*::old_webkit"], Extended, &[Firefox, OldWebKit]),
         (&["*::chromium_32"], Extended, &[Chromium32]),
-        (&["*::scientific", "e2e::python_packages"], Extended, &[Wheels]),
+        (&["*::scientific"], Extended, &[Wheels]),
+        (&["e2e::python_packages"], Extended, &[Wheels, ServedWheels]),
         (&["*::javascriptcore"], Extended, &[JavaScriptCore]),
         (&["*::gnu_parallel"], Extended, &[Parallel]),
         (&["*::root", "e2e::low_disk"], Extended, &[Root]),
@@ -294,7 +295,8 @@ mod tests {
                 Need::Chromium,
                 Need::Axe,
                 Need::Firefox,
-                Need::Wheels
+                Need::Wheels,
+                Need::ServedWheels
             ]
         );
     }

@@ -55,7 +55,6 @@ mod numbers;
 #[expect(dead_code, reason = "the compiler needs more of it")]
 mod opcodes;
 mod powers;
-mod profile;
 mod records;
 mod references;
 mod reserve;
