@@ -42,6 +42,7 @@ pub(super) fn link<'a>(
         "the data of fast-loop does not fit into {memory:?}"
     );
     module.data.extend_from_slice(&library.data);
+    let interpreter = interpreter(module)?;
 
     // What a call of each of the library's functions becomes.
     let mut calls = Vec::new();
@@ -74,7 +75,7 @@ pub(super) fn link<'a>(
         }
     }
     let linked = Linked {
-        interpreter: interpreter(module)?,
+        interpreter,
         exports,
     };
     let fast_loop = linked.function("fast_loop")?;
@@ -89,6 +90,7 @@ pub(super) fn link<'a>(
 fn replaceable(module: &Module<'_>, name: &str) -> Result<u32> {
     match name {
         "code_dealloc" => Ok(module.slots[&pinned::FREE_CODE_SLOT]),
+        "_PyFunction_Vectorcall" => Ok(module.slots[&pinned::CALL_FUNCTION_SLOT]),
         _ => module.exported(name),
     }
 }
@@ -103,6 +105,7 @@ fn resolve<'a>(module: &mut Module<'a>, from: &str, name: &str) -> Result<Instru
         }
         ("linker", "get_pause_countdown") => GlobalGet(module.exported("pause_countdown")?),
         ("linker", "set_pause_countdown") => GlobalSet(module.exported("pause_countdown")?),
+        ("linker", "get_evaluation_boundary") => GlobalGet(module.exported("stack_evalBoundary")?),
         ("linker", "f64_sqrt") => F64Sqrt,
         ("linker", "call_compiled") => CallIndirect {
             type_index: module.type_index(&FuncType::new([ValType::I32; 3], [ValType::I32]))?,

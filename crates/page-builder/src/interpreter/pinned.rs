@@ -27,6 +27,9 @@ pub(super) const EVALUATE: &str = "_PyEval_EvalFrameDefault";
 /// The table slot of `code_dealloc`, which `PyCode_Type` has as its `tp_dealloc`.
 pub(super) const FREE_CODE_SLOT: u32 = 401;
 
+/// The table slot of `_PyFunction_Vectorcall`, which each Python function has as its `vectorcall`.
+pub(super) const CALL_FUNCTION_SLOT: u32 = 762;
+
 /// The interpreter's parameters, and its local variables between two instructions.
 pub(super) mod locals {
     pub(in crate::interpreter) const THREAD: u32 = 0;

@@ -154,7 +154,7 @@ fn programs_observe_no_difference_and_reach_every_case() -> Result<()> {
 }
 
 /// A file of the crate, a text in it, and a faulty replacement.
-const FAULTS: [(&str, &str, &str); 14] = [
+const FAULTS: [(&str, &str, &str); 17] = [
     ("arithmetic.rs", "left.div_euclid(right)", "left / right"),
     ("arithmetic.rs", " && (left < 0 || left >= right)", ""),
     ("attributes.rs", "self.release_last(owner);", ""),
@@ -168,6 +168,9 @@ const FAULTS: [(&str, &str, &str); 14] = [
         "(*prefix).weak_references.is_null()",
         "true",
     ),
+    ("deallocation.rs", " && it.weak_references.is_null()", ""),
+    ("entry.rs", "(*thread).recursion_remaining -= 1;", ""),
+    ("hash_tables.rs", " && (*entry).hash != NO_HASH", ""),
     (
         "generators.rs",
         "(*self.thread).handled = &raw mut (*generator).handled;",

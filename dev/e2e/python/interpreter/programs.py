@@ -149,6 +149,8 @@ OWNERS = [Plain, Slotted, Child, Guarded, Pretender]
 DICE = random.Random()
 roll, roll_bits = DICE.random, DICE.getrandbits
 total = None
+LAZY = types.ModuleType("lazy")
+LAZY.first, LAZY.__getattr__ = 1000.75, str.upper
 PAIR = [1000.5, "second"]
 LARGE = [dict.fromkeys(range(size), 7.5) for size in (200, 30_000)]
 
@@ -263,6 +265,8 @@ EXPRESSIONS = {
         (<any> if <bool> else <any>) ; (<any> or <any>) ; depth(<index>) ; [tuple] ; frame_of(<any>).f_locals['_value']
         <owner>.either ; optional(<any>) ; optional(<any>, <any>) ; optional() ; starred(<any>) ; awaited(<any>)
         <owner>[<any>] ; bound(<any>) ; <dict>[Plain] ; <dict>.get(<owner>, 1) ; <complex> ; total ; <owner>.method
+        type(<any>) ; type(<owner>) ; LAZY.first ; LAZY.absent ; LAZY.__doc__ ; (lambda it=<any>: it)()
+        through_c([index])
         Point(<any>, <any>).second ; Point(1, 2).shared ; Colour.RED.value ; Hidden.shared ; Hidden.first
     """,
 }
@@ -299,6 +303,10 @@ STATEMENT_FORMS = """
     see([int] % 2**61, [int] >> 0, [int] * 1) ; see(max(0.0, -0.0, 0), min([int], [int]))
     see(overflow(), <float>, abs(complex(math.nan))) ; see(overflow(), <complex>, abs(complex(math.nan)))
     [any] = [Noisy(1), [any], Noisy(2), [any]] ; [any] = Plain(<float>) ; watched = weak(Plain(1))
+    see(list(steps(<tuple>)), list(map(first, <list>, <list>))) ; through_c(10**4) ; see(list(map(optional, <list>)))
+    see(next(it for it in <list>)) ; see(tuple((it, cell) for it in <tuple>)) ; [any] = enclosing(<any>)()
+    watched = weak(enclosing(<any>)) ; renamed(lambda: cell) ; see(*renamed(steps(<list>))) ; watched = ended(<list>)
+    for [any] in with_holes(step): see([any]) ; see(len([0 for _ in <set>])) ; for _ in [set]: [set].add(step + 7000)
 """
 KINDS = ["int", "index", "float", "str", "key", "bytes", "tuple", "list", "dict", "set", "owner", "noisy", "any"]
 KINDS += ["complex", "array"]
@@ -364,6 +372,31 @@ def unpacked(pair):
 
 def depth(remaining):
     return 0.5 if remaining <= 0 else depth(remaining - 1) + 1.0
+
+
+def through_c(remaining):
+    return 0.5 if remaining <= 0 else next(map(through_c, [remaining - 1])) + 1.0
+
+
+def enclosing(value):
+    return lambda: value
+
+
+def renamed(it):
+    it.__name__ = fresh("renamed")
+    return it
+
+
+def ended(values):
+    generator = (it for it in values)
+    see(*generator)
+    return weak(generator)
+
+
+def with_holes(step):
+    numbers = {step, 300, 1000, 1008, "key"}
+    numbers.discard(1000)
+    return numbers
 
 
 def frame_of(_value):

@@ -4,6 +4,7 @@ use crate::coverage::case;
 use crate::cpython::cache::{DESCRIPTOR, KEYS_VERSION, OFFSET, TYPE_VERSION};
 use crate::cpython::unexported::GET_FIELD;
 use crate::cpython::{FUNCTION, Field, MODULE, Module, OBJECT, Object, StackRef, TYPE, Type};
+use crate::hash_tables::find_in_dict;
 use crate::instances::{class_attribute, inline_values, own_slot, values_of};
 use crate::machine::Machine;
 use crate::opcodes::units;
@@ -112,6 +113,12 @@ impl Machine {
             require(shared.is_null() && !constant.is_null())?;
             require((*(*constant).class).descriptor_get == 0)?;
             return case(self.load_attribute(constant));
+        }
+        if let Some(module) = exactly::<Module>(owner, MODULE) {
+            // CPython caches nothing for a module that has `__getattr__`, as NumPy does.
+            let entry = find_in_dict((*module).dict.cast_mut(), StackRef::uncounted(name))?;
+            require(shared.is_null() && !entry.is_null())?;
+            return case(self.load_attribute((*entry).value));
         }
         require((*class).get_attribute == (*OBJECT).get_attribute)?;
         if (*class).flags & Type::IS_TUPLE != 0 {

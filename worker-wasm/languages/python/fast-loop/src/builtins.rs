@@ -5,7 +5,7 @@
 use crate::coverage::case;
 use crate::cpython::{
     BUILTIN_FUNCTION, BYTES, BuiltinFunction, DICT, FLOAT, INT, LIST, Object, STR, StackRef, TUPLE,
-    definitions, interpreter,
+    TYPE, definitions, interpreter,
 };
 use crate::instances::is_instance;
 use crate::machine::Machine;
@@ -55,6 +55,13 @@ impl Machine {
             class == LIST || class == STR || class == TUPLE || class == DICT || class == BYTES,
         )?;
         self.end_unary_call(new_compact_int(length(argument) as i32)?)
+    }
+
+    #[inline(always)]
+    pub(crate) unsafe fn call_type(&mut self) -> Option<()> {
+        let (callable, argument) = self.unary_call()?;
+        require(callable.object().cast_const().cast() == TYPE)?;
+        self.end_unary_call(StackRef::new((*argument).class.cast_mut().cast()))
     }
 
     /// Calls `abs`, `ord` or `math.sqrt`.

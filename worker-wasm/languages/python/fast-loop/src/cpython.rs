@@ -59,6 +59,7 @@ exported! {
     RANGE: *const Type = "PyRange_Type";
     RANGE_ITERATOR: *const Type = "PyRangeIter_Type";
     SET: *const Type = "PySet_Type";
+    SET_ITERATOR: *const Type = "PySetIter_Type";
     SLICE: *const Type = "PySlice_Type";
     SLOT_WRAPPER: *const Type = "PyWrapperDescr_Type";
     STR: *const Type = "PyUnicode_Type";
@@ -105,15 +106,19 @@ pub(crate) mod unexported {
     pub(crate) const ASCII_ITERATOR: *const Type = 3_223_120 as _;
     /// `_Py_InitCleanup`, the code that runs after `__init__`.
     pub(crate) const AFTER_INIT: *mut Code = 3_577_488 as _;
-    /// The strings `"__class__"` and `"__setitem__"`.
+    /// The strings `"__builtins__"`, `"__class__"`, `"__name__"` and `"__setitem__"`.
+    pub(crate) const BUILTINS_NAME: *mut Object = 3_265_436 as _;
     pub(crate) const CLASS_NAME: *mut Object = 3_265_604 as _;
+    pub(crate) const MODULE_NAME: *mut Object = 3_268_128 as _;
     pub(crate) const SET_ITEM_NAME: *mut Object = 3_269_484 as _;
 
-    /// The table indices of `array_subscr`, `array_ass_subscr`, `tuplegetter_descr_get` and `subtype_dealloc`.
+    /// The table indices of `array_subscr`, `array_ass_subscr`, `tuplegetter_descr_get`, `subtype_dealloc` and
+    /// `_PyFunction_Vectorcall`.
     pub(crate) const LOAD_FROM_ARRAY: usize = 2748;
     pub(crate) const STORE_IN_ARRAY: usize = 2749;
     pub(crate) const GET_FIELD: usize = 5785;
     pub(crate) const FREE_INSTANCE: usize = 1267;
+    pub(crate) const CALL_FUNCTION: usize = 762;
 }
 
 /// The addresses of the `PyMethodDef` of some built-in functions and methods. Pyodide does not export them.
@@ -416,6 +421,17 @@ pub(crate) struct SetEntry {
     pub(crate) hash: i32,
 }
 
+/// `setiterobject`.
+#[repr(C)]
+pub(crate) struct SetIterator {
+    _head: Object,
+    /// Null once the iterator is exhausted.
+    pub(crate) set: *mut Set,
+    pub(crate) expected_length: usize,
+    pub(crate) index: usize,
+    pub(crate) remaining: isize,
+}
+
 /// `PyCellObject`.
 #[repr(C)]
 pub(crate) struct Cell {
@@ -509,15 +525,22 @@ pub(crate) struct BoundMethod {
 /// `PyFunctionObject`.
 #[repr(C)]
 pub(crate) struct Function {
-    _head: Object,
+    pub(crate) head: Object,
     pub(crate) globals: *const Dict,
     pub(crate) builtins: *const Dict,
-    _names: Skipped<8>,
+    pub(crate) name: *mut Object,
+    pub(crate) qualified_name: *mut Object,
     pub(crate) code: *mut Code,
     pub(crate) defaults: *mut Tuple,
-    _keyword_defaults: Skipped<4>,
+    pub(crate) keyword_defaults: *mut Object,
     pub(crate) closure: *mut Tuple,
-    _attributes: Skipped<32>,
+    pub(crate) documentation: *mut Object,
+    pub(crate) dict: *mut Object,
+    pub(crate) weak_references: *mut Object,
+    pub(crate) module: *mut Object,
+    /// The annotations, the function that makes them, and the type parameters.
+    pub(crate) annotations: [*mut Object; 3],
+    pub(crate) call: usize,
     pub(crate) version: u32,
 }
 
@@ -541,7 +564,10 @@ pub(crate) struct Code {
     _variable_counts: Skipped<12>,
     /// No other code ever has the same, unless it is zero. A function has that of its code until it is modified.
     pub(crate) version: u32,
-    _tables: Skipped<28>,
+    _variables_and_file: Skipped<12>,
+    pub(crate) name: *mut Object,
+    pub(crate) qualified_name: *mut Object,
+    _lines_and_references: Skipped<8>,
     /// `co_executors`, which CPython sets to zero and uses only with its own compiler. `records.rs` gives it a meaning.
     pub(crate) heat: i32,
     _cached: Skipped<4>,
@@ -552,6 +578,10 @@ pub(crate) struct Code {
 }
 
 impl Code {
+    pub(crate) const HAS_DOCSTRING: u32 = 1 << 26;
+    pub(crate) const IS_GENERATOR: u32 = 1 << 5;
+    /// The bits for coroutines and asynchronous generators.
+    pub(crate) const IS_ASYNCHRONOUS: u32 = 1 << 7 | 1 << 9;
     const HAS_FAST_VARIABLES: u32 = 0b0001;
     /// The bits for `*args` and `**kwargs`.
     const HAS_STARRED_PARAMETERS: u32 = 0b1100;
@@ -620,12 +650,13 @@ impl Frame {
     pub(crate) const OWNED_BY_THREAD: u8 = 0;
     /// A running frame with a higher owner has no code.
     pub(crate) const OWNED_BY_GENERATOR: u8 = 1;
+    pub(crate) const OWNED_BY_INTERPRETER: u8 = 3;
 }
 
 /// `_PyErr_StackItem`.
 #[repr(C)]
 pub(crate) struct HandledException {
-    _value: *mut Object,
+    pub(crate) value: *mut Object,
     pub(crate) previous: *mut HandledException,
 }
 
@@ -633,7 +664,9 @@ pub(crate) struct HandledException {
 #[repr(C)]
 pub(crate) struct Generator {
     _head: Object,
-    _names: Skipped<12>,
+    pub(crate) weak_references: *mut Object,
+    pub(crate) name: *mut Object,
+    pub(crate) qualified_name: *mut Object,
     pub(crate) handled: HandledException,
     _hooks: Skipped<7>,
     pub(crate) state: i8,
@@ -641,10 +674,13 @@ pub(crate) struct Generator {
 }
 
 impl Generator {
+    pub(crate) const CREATED: i8 = -3;
     /// The state after `yield`. That after `yield from` is one more.
     pub(crate) const SUSPENDED: i8 = -2;
     /// A generator in a lower state can be resumed.
     pub(crate) const EXECUTING: i8 = 0;
+    /// It has ended, and its frame refers only to the code.
+    pub(crate) const CLEARED: i8 = 4;
 }
 
 /// `_PyStackChunk`: memory for frames.
@@ -670,6 +706,9 @@ pub(crate) struct Thread {
     pub(crate) frame_chunk: *mut FrameChunk,
     pub(crate) frames_end: *mut StackRef,
     pub(crate) frames_limit: *mut StackRef,
+    _end: Skipped<556>,
+    /// `c_stack_soft_limit` of `_PyThreadStateImpl`. Recursion through C fails below this address.
+    pub(crate) stack_limit: usize,
 }
 
 impl Thread {
@@ -737,7 +776,10 @@ pub(crate) struct Interpreter {
     _before_evaluator: Skipped<592>,
     /// A replacement for the bytecode interpreter (PEP 523), or zero.
     pub(crate) frame_evaluator: usize,
-    _middle: Skipped<1324>,
+    _watchers: Skipped<32>,
+    /// A bit for each callback that is told of new and freed functions.
+    pub(crate) function_watchers: u8,
+    _middle: Skipped<1291>,
     pub(crate) free_floats: FreeList,
     pub(crate) free_ints: FreeList,
     /// One list for each length from 1.

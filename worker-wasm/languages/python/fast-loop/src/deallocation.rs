@@ -5,17 +5,17 @@
 
 use core::ptr::null_mut;
 
-use crate::collector::{links_of, untrack};
+use crate::collector::{check_can_track, links_of, untrack};
 use crate::coverage::case;
 use crate::cpython::unexported::FREE_INSTANCE;
 use crate::cpython::{
-    COMPLEX, FLOAT, FreeList, IMMORTAL, INT, LIST, LIST_ITERATOR, List, OBJECT, Object, PyMem_Free,
-    PyObject_Free, RANGE_ITERATOR, RUNTIME, STR, SequenceIterator, Str, TUPLE, TUPLE_ITERATOR,
-    Tuple, Type, interpreter,
+    COMPLEX, Code, FLOAT, FUNCTION, FreeList, Function, GENERATOR, Generator, IMMORTAL, INT, LIST,
+    LIST_ITERATOR, List, OBJECT, Object, PyMem_Free, PyObject_Free, RANGE_ITERATOR, RUNTIME, STR,
+    SequenceIterator, StackRef, Str, TUPLE, TUPLE_ITERATOR, Tuple, Type, interpreter,
 };
 use crate::free_lists::{free_floats, free_ints, free_tuples};
 use crate::instances::{inline_values, values_of};
-use crate::references::{is_number, items_of, prefix_of, require};
+use crate::references::{exactly, is_number, items_of, prefix_of, require};
 
 #[link(wasm_import_module = "replaced")]
 unsafe extern "C" {
@@ -38,10 +38,7 @@ pub(crate) unsafe fn free_directly(object: *mut Object) -> Option<()> {
         return free_leaf(object);
     }
     let (list, limit) = if class == TUPLE {
-        let length = (*object.cast::<Tuple>()).length;
-        let list = free_tuples(length)?;
-        clear_backwards(items_of(object.cast()), length)?;
-        case((list, FreeList::MAX_TUPLES))
+        return case(free_tuple(object.cast()));
     } else if class == LIST {
         let list = object.cast::<List>();
         clear_backwards((*list).items, (*list).length)?;
@@ -54,11 +51,71 @@ pub(crate) unsafe fn free_directly(object: *mut Object) -> Option<()> {
             false => case(&raw mut (*lists).free_tuple_iterators),
         };
         (list, FreeList::MAX_SEQUENCE_ITERATORS)
+    } else if class == FUNCTION {
+        return free_function(object.cast());
+    } else if class == GENERATOR {
+        return free_generator(object.cast());
     } else {
         return free_instance(object);
     };
     untrack(object);
     recycle(list, limit, object, links_of(object).cast());
+    Some(())
+}
+
+#[inline(always)]
+unsafe fn free_tuple(tuple: *mut Tuple) -> Option<()> {
+    let (object, list) = (tuple.cast(), free_tuples((*tuple).length)?);
+    clear_backwards(items_of(tuple), (*tuple).length)?;
+    untrack(object);
+    recycle(list, FreeList::MAX_TUPLES, object, links_of(object).cast());
+    Some(())
+}
+
+/// Frees a function that has nothing of its own but a closure and defaults.
+#[inline(always)]
+unsafe fn free_function(function: *mut Function) -> Option<()> {
+    let it = &mut *function;
+    let others = [it.keyword_defaults, it.dict, it.weak_references];
+    require(others.iter().chain(&it.annotations).all(|it| it.is_null()))?;
+    require((*interpreter()).function_watchers == 0)?;
+    clear((&raw mut it.globals).cast())?;
+    clear((&raw mut it.builtins).cast())?;
+    clear(&raw mut it.module)?;
+    clear((&raw mut it.defaults).cast())?;
+    clear(&raw mut it.documentation)?;
+    if clear((&raw mut it.closure).cast()).is_none() {
+        free_tuple(exactly(it.closure.cast(), TUPLE)?)?;
+        it.closure = case(null_mut());
+    }
+    let names = [it.name, it.qualified_name];
+    case(free_with_code(function.cast(), it.code, names))
+}
+
+#[inline(always)]
+unsafe fn free_generator(generator: *mut Generator) -> Option<()> {
+    let it = &*generator;
+    require(it.state == Generator::CLEARED && it.weak_references.is_null())?;
+    // CPython tracks it again for its finaliser, which could ask for a collection.
+    check_can_track(0)?;
+    let (code, names) = (it.frame.code.object(), [it.name, it.qualified_name]);
+    case(free_with_code(generator.cast(), code.cast(), names))
+}
+
+/// Frees an object whose only references are to code that outlives it, and to the names of that code.
+#[inline(always)]
+unsafe fn free_with_code(
+    object: *mut Object,
+    code: *mut Code,
+    names: [*mut Object; 2],
+) -> Option<()> {
+    require(names[0] == (*code).name && names[1] == (*code).qualified_name)?;
+    StackRef::taken(code.cast()).check_shared()?;
+    for reference in [code.cast(), names[0], names[1]] {
+        StackRef::taken(reference).release_shared();
+    }
+    untrack(object);
+    PyObject_Free(links_of(object).cast());
     Some(())
 }
 

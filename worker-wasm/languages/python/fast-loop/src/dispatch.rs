@@ -2,6 +2,7 @@
 
 use crate::coverage::case;
 use crate::cpython::{CodeUnit, Frame, LIST, RUNTIME, STR, StackRef, Thread};
+use crate::entry::take_handover;
 use crate::machine::Machine;
 use crate::opcodes::*;
 use crate::references::require;
@@ -31,12 +32,16 @@ macro_rules! adaptive {
 /// Runs instructions from `next`, and returns the first that is left to CPython. That belongs to the thread's current
 /// frame, in which the end of the stack is stored.
 #[unsafe(no_mangle)]
-unsafe extern "C" fn fast_loop(
+#[inline(never)]
+pub(crate) unsafe extern "C" fn fast_loop(
     thread: *mut Thread,
     frame: *mut Frame,
     next: *mut CodeUnit,
     stack_end: *mut StackRef,
 ) -> *mut CodeUnit {
+    if let Some(next) = take_handover(thread) {
+        return next;
+    }
     let mut machine = Machine::new(thread, frame, next, stack_end);
     if (*RUNTIME).reference_tracer == 0 {
         loop {
@@ -155,9 +160,11 @@ pub(crate) unsafe fn step(it: &mut Machine) -> Option<()> {
         END_FOR => case(it.end_loop()?),
         END_SEND => case(it.end_sending()?),
         COPY_FREE_VARS => case(it.copy_free_variables()?),
+        MAKE_FUNCTION => case(apart!(it.make_function())?),
         EXIT_INIT_CHECK => case(it.end_initialiser()?),
 
         CALL_LEN => case(it.call_len()?),
+        CALL_TYPE_1 => case(it.call_type()?),
         CALL_ISINSTANCE => case(anywhere!(it.call_isinstance())?),
         CALL_LIST_APPEND => case(anywhere!(it.call_append())?),
         CALL_BUILTIN_O => case(it.call_unary_function().or_else(#[inline(always)] || call_library(it))?),
@@ -165,6 +172,14 @@ pub(crate) unsafe fn step(it: &mut Machine) -> Option<()> {
         CALL_BUILTIN_FAST_WITH_KEYWORDS => case(it.call_min_or_max()?),
         CALL_BUILTIN_FAST | CALL_NON_PY_GENERAL => case(call_library(it)?),
         CALL_METHOD_DESCRIPTOR_FAST | CALL_METHOD_DESCRIPTOR_NOARGS | CALL_METHOD_DESCRIPTOR_O => case(call_library(it)?),
+
+        // These would otherwise go through a second table.
+        CALL_PY_EXACT_ARGS if !it.is_stepping => switch_frames(it, CALL_PY_EXACT_ARGS)?,
+        FOR_ITER_GEN if !it.is_stepping => switch_frames(it, FOR_ITER_GEN)?,
+        RESUME_CHECK if !it.is_stepping => switch_frames(it, RESUME_CHECK)?,
+        RETURN_VALUE if !it.is_stepping => switch_frames(it, RETURN_VALUE)?,
+        YIELD_VALUE if !it.is_stepping => switch_frames(it, YIELD_VALUE)?,
+        CALL_PY_EXACT_ARGS | FOR_ITER_GEN | RESUME_CHECK | RETURN_VALUE | YIELD_VALUE => return None,
         _ if it.is_stepping => return None,
         opcode => switch_frames(it, opcode)?,
     }
@@ -185,7 +200,8 @@ pub(crate) unsafe fn switch_frames(it: &mut Machine, opcode: u8) -> Option<()> {
         CALL_PY_GENERAL => case(it.call_function(true)?),
         CALL_BOUND_METHOD_EXACT_ARGS | CALL_BOUND_METHOD_GENERAL => case(apart!(it.call_bound_method())?),
         CALL_ALLOC_AND_ENTER_INIT => case(apart!(it.call_class())?),
-        RESUME_CHECK => case(it.resume()?),
+        RETURN_GENERATOR => case(apart!(it.return_generator()).and_then(|()| leave_if_hot(it))?),
+        RESUME_CHECK => case(it.resume().and_then(#[inline(always)] |()| it.continue_generator())?),
         RETURN_VALUE => case(it.return_value().or_else(#[inline(always)] || apart!(it.return_and_clear())).and_then(|()| leave_if_hot(it))?),
         _ => return None,
     }

@@ -7,7 +7,7 @@ use crate::cpython::cache::DESCRIPTOR;
 use crate::cpython::unexported::AFTER_INIT;
 use crate::cpython::{
     _PyEval_FrameClearAndPop, BOUND_METHOD, BoundMethod, Code, FUNCTION, Frame, Function, Object,
-    StackRef, Type, interpreter,
+    StackRef, Thread, Type, interpreter,
 };
 use crate::instances::new_instance;
 use crate::machine::{Machine, variables_of};
@@ -235,6 +235,15 @@ impl Machine {
         self.advance_and_borrow(1)
     }
 
+    /// Leaves unless the frame ends by lowering the thread's `frames_end`.
+    #[inline(always)]
+    pub(crate) unsafe fn check_can_pop_frame(&self) -> Option<()> {
+        let frame = self.frame;
+        require((*frame).owner == Frame::OWNED_BY_THREAD)?;
+        require((*frame).frame_object.is_null() && (*frame).locals_mapping.is_null())?;
+        require(frame != &raw mut (*(*self.thread).frame_chunk).first_frame)
+    }
+
     /// Returns from a function whose frame nothing else refers to, and whose variables keep only numbers alive.
     ///
     /// This method can return `None` after a change. It releases the variables in CPython's order and empties each, so
@@ -242,9 +251,7 @@ impl Machine {
     #[inline(always)]
     pub(crate) unsafe fn return_value(&mut self) -> Option<()> {
         let (thread, frame) = (self.thread, self.frame);
-        require((*frame).owner == Frame::OWNED_BY_THREAD)?;
-        require((*frame).frame_object.is_null() && (*frame).locals_mapping.is_null())?;
-        require(frame != &raw mut (*(*thread).frame_chunk).first_frame)?;
+        self.check_can_pop_frame()?;
 
         let result = self.top().owned();
         self.replace::<1>(result);
@@ -282,6 +289,25 @@ impl Machine {
         self.push(result);
         Some(())
     }
+}
+
+/// Adds the frame for a call from C, which keeps its own references.
+#[inline(always)]
+pub(crate) unsafe fn push_frame_for_c(
+    thread: *mut Thread,
+    function: *mut Function,
+    arguments: *const *mut Object,
+    count: usize,
+) -> Option<*mut Frame> {
+    let mut machine = Machine::new(thread, null_mut(), null_mut(), null_mut());
+    check_positional(function, count)?;
+    machine.check_room_for([(*function).code])?;
+    let frame = machine.push_frame(StackRef::new(function.cast()), arguments.cast(), count);
+    for index in 0..count {
+        *variables_of(frame).add(index) = StackRef::new(*arguments.add(index));
+    }
+    add_defaults(frame, function, count);
+    Some(frame)
 }
 
 /// Leaves unless `count` positional arguments and the defaults fill the parameters of `function`.

@@ -1,11 +1,17 @@
-//! Instructions that resume and suspend generators and coroutines.
+//! Instructions that create, resume and suspend generators and coroutines.
 
 use core::mem::offset_of;
 use core::ptr::null_mut;
 
-use crate::cpython::{COROUTINE, GENERATOR, Generator, StackRef, interpreter};
-use crate::machine::Machine;
-use crate::opcodes::units;
+use crate::collector::{check_can_track, track};
+use crate::coverage::case;
+use crate::cpython::{
+    COROUTINE, Code, Frame, Function, GENERATOR, Generator, HandledException, Links, StackRef,
+    interpreter,
+};
+use crate::creation::allocate;
+use crate::machine::{Machine, variables_of};
+use crate::opcodes::{JUMP_BACKWARD_NO_JIT, POP_TOP, units};
 use crate::references::{exactly, require};
 
 /// Leaves if `generator` is running or has ended.
@@ -15,6 +21,66 @@ unsafe fn check_resumable(generator: *mut Generator) -> Option<()> {
 }
 
 impl Machine {
+    /// Moves the frame into a new generator, and returns that.
+    #[inline(always)]
+    pub(crate) unsafe fn return_generator(&mut self) -> Option<()> {
+        let (frame, code) = (self.frame, self.code());
+        let function = (*frame).function.object().cast::<Function>();
+        let kind = (*code).flags & (Code::IS_GENERATOR | Code::IS_ASYNCHRONOUS);
+        require(kind == Code::IS_GENERATOR && (*function).code == code)?;
+        self.check_can_pop_frame()?;
+        check_can_track(1)?;
+        let bytes = offset_of!(Generator, frame) + (*code).frame_words * size_of::<StackRef>();
+        let generator = allocate::<Links, Generator>(GENERATOR, bytes)?;
+
+        (*generator).weak_references = null_mut();
+        (*generator).name = StackRef::new((*function).name).object();
+        (*generator).qualified_name = StackRef::new((*function).qualified_name).object();
+        (*generator).handled = HandledException {
+            value: null_mut(),
+            previous: null_mut(),
+        };
+        (*generator).state = Generator::CREATED;
+        let moved = &raw mut (*generator).frame;
+        let count = self.stack_end().offset_from_unsigned(variables_of(frame));
+        moved.write(Frame {
+            code: (*frame).code.owned(),
+            previous: null_mut(),
+            function: (*frame).function.owned(),
+            instruction: self.next.add(1),
+            stack_end: variables_of(moved).add(count),
+            owner: Frame::OWNED_BY_GENERATOR,
+            ..frame.read()
+        });
+        for index in 0..count {
+            *variables_of(moved).add(index) = (*self.variable(index)).owned();
+        }
+        track(generator.cast());
+        (*self.thread).frames_end = frame.cast();
+        let offset = (*(*frame).previous).return_offset.into();
+        self.go_back(offset, StackRef(generator as usize));
+        Some(())
+    }
+
+    /// Follows `resume`. Most generators ignore what they are sent, and go on with their loop.
+    #[inline(always)]
+    pub(crate) unsafe fn continue_generator(&mut self) -> Option<()> {
+        self.then(
+            POP_TOP,
+            #[inline(always)]
+            |it| {
+                require(!it.top().is_counted())?;
+                it.discard(1);
+                it.advance(1)?;
+                it.then(
+                    JUMP_BACKWARD_NO_JIT,
+                    #[inline(always)]
+                    |it| case(it.jump_backward()),
+                )
+            },
+        )
+    }
+
     #[inline(always)]
     unsafe fn resume_with(&mut self, generator: *mut Generator, value: StackRef) -> Option<()> {
         (*generator).state = Generator::EXECUTING;

@@ -233,6 +233,12 @@ pub(crate) unsafe fn find_or_add_in_dict(dict: *mut Dict, key: StackRef) -> Opti
     Some(entry)
 }
 
+/// Returns whether an entry of a set has a key that is not deleted.
+#[inline(always)]
+pub(crate) unsafe fn is_used(entry: *mut SetEntry) -> bool {
+    !(*entry).key.is_null() && (*entry).hash != NO_HASH
+}
+
 /// Returns the entry of `key`, or the unused one at which the search has ended.
 #[inline(always)]
 unsafe fn find_in_set(set: *mut Set, key: *mut Object, hash: i32) -> Option<*mut SetEntry> {

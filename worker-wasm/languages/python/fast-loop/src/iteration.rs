@@ -1,4 +1,4 @@
-//! The starts and steps of `for` loops over ranges, sequences and dictionaries, also through `enumerate` and `zip`.
+//! The starts and steps of `for` loops over ranges, sequences, sets and dictionaries, also through `enumerate` and `zip`.
 
 use core::ptr::null_mut;
 
@@ -7,12 +7,13 @@ use crate::coverage::case;
 use crate::cpython::unexported::ASCII_ITERATOR;
 use crate::cpython::{
     DICT_ITEM_ITERATOR, DICT_KEY_ITERATOR, DICT_VALUE_ITERATOR, DictIterator, ENUMERATE, GENERATOR,
-    LIST, LIST_ITERATOR, Links, Object, RANGE, RANGE_ITERATOR, RangeIterator, SequenceIterator,
-    StackRef, TUPLE, TUPLE_ITERATOR, Tuple, TupleMaker, Type, ZIP, interpreter,
+    LIST, LIST_ITERATOR, Links, Object, RANGE, RANGE_ITERATOR, RangeIterator, SET_ITERATOR,
+    SequenceIterator, SetIterator, StackRef, TUPLE, TUPLE_ITERATOR, Tuple, TupleMaker, Type, ZIP,
+    interpreter,
 };
 use crate::creation::reuse;
 use crate::free_lists::free_ints;
-use crate::hash_tables::entry_at;
+use crate::hash_tables::{entry_at, is_used};
 use crate::machine::Machine;
 use crate::numbers::{compact_int, new_compact_int, new_int};
 use crate::opcodes::{GET_ITER, STORE_FAST, units};
@@ -141,9 +142,15 @@ pub(crate) unsafe fn next_item(iterator: *mut Object) -> Option<StackRef> {
     Some(if class == ENUMERATE {
         case(next_numbered(iterator.cast())?)
     } else if class == ZIP {
-        case(next_zipped(iterator.cast())?)
+        // A constant length unrolls the loops.
+        match (*iterator.cast::<TupleMaker>()).number as usize {
+            2 => case(next_zipped(iterator.cast(), 2)?),
+            length => case(next_zipped(iterator.cast(), length)?),
+        }
     } else if [DICT_ITEM_ITERATOR, DICT_KEY_ITERATOR, DICT_VALUE_ITERATOR].contains(&class) {
         next_of_dict(iterator.cast())?
+    } else if class == SET_ITERATOR {
+        case(next_of_set(iterator.cast())?)
     } else {
         check_not_ended(iterator, 1)?;
         case(take(iterator))
@@ -232,8 +239,8 @@ unsafe fn next_numbered(enumerate: *mut TupleMaker) -> Option<StackRef> {
 }
 
 #[inline(always)]
-unsafe fn next_zipped(zip: *mut TupleMaker) -> Option<StackRef> {
-    let (length, result) = ((*zip).number as usize, (*zip).result);
+unsafe fn next_zipped(zip: *mut TupleMaker, length: usize) -> Option<StackRef> {
+    let result = (*zip).result;
     let sources = core::slice::from_raw_parts(items_of((*zip).source.cast()), length);
     require(length > 0)?;
     for &source in sources {
@@ -254,8 +261,8 @@ unsafe fn next_of_dict(iterator: *mut DictIterator) -> Option<StackRef> {
     require(!dict.is_null() && (*dict).split_values.is_null())?;
     require((*dict).length == (*iterator).expected_length && (*iterator).remaining > 0)?;
     let keys = (*dict).keys;
-    let is_used = |index: &usize| !(*entry_at(keys, *index)).value.is_null();
-    let index = ((*iterator).index..(*keys).used_entries).find(is_used)?;
+    let has_value = |index: &usize| !(*entry_at(keys, *index)).value.is_null();
+    let index = ((*iterator).index..(*keys).used_entries).find(has_value)?;
     let entry = entry_at(keys, index);
     let item = if class == DICT_KEY_ITERATOR {
         case((*entry).key)
@@ -271,4 +278,16 @@ unsafe fn next_of_dict(iterator: *mut DictIterator) -> Option<StackRef> {
     (*iterator).index = index + 1;
     (*iterator).remaining -= 1;
     Some(StackRef::new(item))
+}
+
+#[inline(always)]
+unsafe fn next_of_set(iterator: *mut SetIterator) -> Option<StackRef> {
+    let set = (*iterator).set;
+    require(!set.is_null() && (*iterator).remaining > 0)?;
+    require((*set).length == (*iterator).expected_length)?;
+    let mut indices = (*iterator).index..(*set).mask + 1;
+    let index = indices.find(|it| is_used((*set).table.add(*it)))?;
+    (*iterator).index = index + 1;
+    (*iterator).remaining -= 1;
+    Some(StackRef::new((*(*set).table.add(index)).key))
 }

@@ -40,10 +40,12 @@ mod cpython;
 mod creation;
 mod deallocation;
 mod dispatch;
+mod entry;
 #[expect(dead_code, reason = "the compiler needs more of it")]
 mod feedback;
 mod frames;
 mod free_lists;
+mod functions;
 mod generations;
 mod generators;
 mod hash_tables;
