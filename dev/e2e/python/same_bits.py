@@ -131,15 +131,16 @@ def sort(*arguments):
 
 
 def elementwise_cases(random):
-    arithmetic = np.add, np.subtract, np.multiply, np.divide, np.less, np.less_equal, np.greater, np.greater_equal
+    arithmetic = np.add, np.subtract, np.multiply, np.divide
+    comparisons = np.equal, np.not_equal, np.less, np.less_equal, np.greater, np.greater_equal
     for dtype in 'iIlLqQfd':
         for a in vectors(random, dtype):
             b = random.permutation(a)
             yield from ((sort, it) for it in (a, a[::-2], a[:1], a.astype(a.dtype.newbyteorder())))
             yield sort, np.stack([a, b]), 0
-            for ufunc in (np.maximum, np.minimum, *arithmetic) if dtype in 'fd' else (np.maximum, np.minimum):
-                yield from ((ufunc, *it) for it in [(a, b), (a, b[0]), (a[-1], b), (a[::-1], b)])
-                if ufunc not in arithmetic[4:]:
+            for ufunc in np.maximum, np.minimum, *comparisons, *(arithmetic if dtype in 'qfd' else ()):
+                yield from ((ufunc, *it) for it in [(a, b), (a, b[0]), (a[-1], b), (a[::-1], b), (a, a), (a, 0)])
+                if ufunc not in comparisons:
                     yield ufunc.reduce, a
                     yield ufunc.reduce, np.stack([a, b, a])
                     yield ufunc.accumulate, a
@@ -149,6 +150,17 @@ def elementwise_cases(random):
             for ufunc in (np.absolute, np.negative, np.square, np.sqrt) if dtype in 'fd' else ():
                 yield from ((ufunc, it) for it in (a, a[::2], np.broadcast_to(a[0], 40)))
                 yield lambda a: ufunc(a, out=a), a.copy()
+
+
+def boolean_cases(random):
+    for length, limit in itertools.product((15, 16, 33, 301), (2, 4, 256)):
+        a, b = random.integers(0, limit, (2, length), np.uint8).view(bool)
+        for ufunc in np.bitwise_and, np.bitwise_or, np.logical_and, np.logical_or:
+            yield from ((ufunc, *it) for it in [(a, b), (a, b[:1]), (True, b), (a[::-1], b)])
+            yield from ((it, np.stack([a, b])) for it in (ufunc.reduce, ufunc.accumulate))
+            yield lambda a: ufunc(a, b, out=a), a.copy()
+            yield lambda a: ufunc(a[:-1], b[1:], out=a[1:]), a.copy()
+        yield from ((ufunc, it) for ufunc in (np.invert, np.logical_not) for it in (a, a[::2]))
 
 
 def digest(function, *arguments):
@@ -168,7 +180,8 @@ def digest(function, *arguments):
 def digests():
     random = np.random.default_rng(1)
     with warnings.catch_warnings(action='ignore'):
-        cases = itertools.chain(integer_cases(random), product_cases(random), elementwise_cases(random))
+        groups = integer_cases, product_cases, elementwise_cases, boolean_cases
+        cases = itertools.chain.from_iterable(it(random) for it in groups)
         return [(getattr(case[0], '__name__', ''), digest(*case)) for case in cases]
 
 

@@ -20,10 +20,13 @@ _INTEGER_UFUNCS = (
     *('add', 'subtract', 'multiply', 'power', 'left_shift', 'lcm', 'square', 'negative', 'absolute'),
     *('matmul', 'vecdot', 'matvec', 'vecmat'),
 )
-_FLOAT_UFUNCS = (
-    *('add', 'subtract', 'multiply', 'divide', 'absolute', 'negative', 'square', 'sqrt'),
-    *('less', 'less_equal', 'greater', 'greater_equal'),
-)
+#: The ufuncs that have vectorised loops, by the codes of their types.
+_VECTORISED = {
+    'fd': ('add', 'subtract', 'multiply', 'divide', 'absolute', 'negative', 'square', 'sqrt'),
+    'ilqfd': ('equal', 'not_equal', 'less', 'less_equal', 'greater', 'greater_equal'),
+    'q': ('add', 'subtract'),
+    '?': ('bitwise_and', 'bitwise_or', 'invert', 'logical_and', 'logical_or', 'logical_not'),
+}
 _CASTS = ('Il', 'Ll', 'ql', 'Ql', 'fl', 'dl', 'qL', 'QL', 'fL', 'dL')
 #: Those of the casts that are safe on a 64-bit machine.
 _NARROWING_CASTS = ('ql', 'QL', 'Il')
@@ -148,7 +151,8 @@ def _product_hooks(numpy: Any) -> list[Hook]:
 
 
 def _elementwise_hooks(numpy: Any) -> list[Hook]:
-    return [('hook_elementwise', getattr(numpy, name), numpy.dtype(code)) for name in _FLOAT_UFUNCS for code in 'fd']
+    loops = [(name, code) for codes, names in _VECTORISED.items() for name in names for code in codes]
+    return [('hook_elementwise', getattr(numpy, name), numpy.dtype(code)) for name, code in loops]
 
 
 def _extreme_hooks(numpy: Any) -> list[Hook]:

@@ -10,7 +10,7 @@ use core::ptr::null;
 use core::slice;
 
 use crate::abi::Function;
-use crate::abi::number::{DOUBLE, FLOAT, INT, LONG, LONGLONG};
+use crate::abi::number::{BOOL, DOUBLE, FLOAT, INT, LONG, LONGLONG};
 
 type Loop = unsafe extern "C" fn(*const *mut u8, &usize, *const isize, Function);
 
@@ -188,13 +188,20 @@ macro_rules! front {
     }};
 }
 
-macro_rules! extreme_loop {
+/// The loops that all numbers have.
+macro_rules! ordering_loop {
     ($type:ty, $name:expr) => {
-        match $name {
-            b"maximum" => Some(front!(3, |call| call.extremes::<$type>(|a, b| a > b))),
-            b"minimum" => Some(front!(3, |call| call.extremes::<$type>(|a, b| a < b))),
-            _ => None,
-        }
+        Some(match $name {
+            b"maximum" => front!(3, |call| call.extremes::<$type>(|a, b| a > b)),
+            b"minimum" => front!(3, |call| call.extremes::<$type>(|a, b| a < b)),
+            b"equal" => front!(3, |call| call.map::<$type, _>(each(|a, b| a == b))),
+            b"not_equal" => front!(3, |call| call.map::<$type, _>(each(|a, b| a != b))),
+            b"less" => front!(3, |call| call.map::<$type, _>(each(|a, b| a < b))),
+            b"less_equal" => front!(3, |call| call.map::<$type, _>(each(|a, b| a <= b))),
+            b"greater" => front!(3, |call| call.map::<$type, _>(each(|a, b| a > b))),
+            b"greater_equal" => front!(3, |call| call.map::<$type, _>(each(|a, b| a >= b))),
+            _ => return None,
+        })
     };
 }
 
@@ -220,10 +227,6 @@ macro_rules! float_loops {
                 b"subtract" => front!(3, |call| call.map::<$type, _>(each(|a, b| a - b))),
                 b"multiply" => front!(3, |call| call.map::<$type, _>(each(|a, b| a * b))),
                 b"divide" => front!(3, |call| call.map::<$type, _>(each(|a, b| a / b))),
-                b"less" => front!(3, |call| call.map::<$type, _>(each(|a, b| a < b))),
-                b"less_equal" => front!(3, |call| call.map::<$type, _>(each(|a, b| a <= b))),
-                b"greater" => front!(3, |call| call.map::<$type, _>(each(|a, b| a > b))),
-                b"greater_equal" => front!(3, |call| call.map::<$type, _>(each(|a, b| a >= b))),
                 b"absolute" => front!(2, |call| call.map(each(|a: $type, _| a.abs()))),
                 b"negative" => front!(2, |call| call.map(each(|a: $type, _| -a))),
                 b"square" => front!(2, |call| call.map(each(|a: $type, _| a * a))),
@@ -237,7 +240,7 @@ macro_rules! float_loops {
                 })),
                 #[cfg(not(target_feature = "simd128"))]
                 b"sqrt" => front!(2, |call| 0),
-                _ => return extreme_loop!($type, name),
+                _ => return ordering_loop!($type, name),
             })
         }
     };
@@ -246,13 +249,35 @@ macro_rules! float_loops {
 float_loops!(single_loop, f32, f32x4_sqrt);
 float_loops!(double_loop, f64, f64x2_sqrt);
 
+/// Arithmetic in 32 bits has the loops of `integers.rs` instead, which look for an overflow.
+fn wide_integer_loop(name: &[u8]) -> Option<Function> {
+    match name {
+        b"add" => Some(front!(3, |call| call.map(each(i64::wrapping_add)))),
+        b"subtract" => Some(front!(3, |call| call.map(each(i64::wrapping_sub)))),
+        _ => ordering_loop!(i64, name),
+    }
+}
+
+/// Any byte but zero is true, which a view of other data can show.
+fn boolean_loop(name: &[u8]) -> Option<Function> {
+    Some(match name {
+        b"bitwise_and" | b"logical_and" => {
+            front!(3, |call| call.map(each(|a: u8, b| a.min(b) != 0)))
+        }
+        b"bitwise_or" | b"logical_or" => front!(3, |call| call.map(each(|a: u8, b| a | b != 0))),
+        b"invert" | b"logical_not" => front!(2, |call| call.map(each(|a: u8, _| a == 0))),
+        _ => return None,
+    })
+}
+
 /// The front for the loop of the ufunc `name` whose inputs have the type `number`.
 pub(crate) fn front(name: &[u8], number: c_int) -> Option<Function> {
     match number {
         FLOAT => single_loop(name),
         DOUBLE => double_loop(name),
-        INT | LONG => extreme_loop!(i32, name),
-        LONGLONG => extreme_loop!(i64, name),
+        INT | LONG => ordering_loop!(i32, name),
+        LONGLONG => wide_integer_loop(name),
+        BOOL => boolean_loop(name),
         _ => None,
     }
 }
