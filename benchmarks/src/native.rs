@@ -11,21 +11,38 @@ use crate::python_script;
 use crate::report::{Figure, geometric_mean, median};
 use crate::setting::Setting;
 
-/// The most that any workload may take, and linear algebra in the geometric mean, as multiples of the native time.
+/// The most that any workload may take, as a multiple of the native time.
 const GOAL: f64 = 4.5;
-const LINEAR_ALGEBRA_GOAL: f64 = 3.0;
 /// The most that plain Python may take in the geometric mean, relative to unmodified Pyodide.
 const INTERPRETER_GOAL: f64 = 0.55;
 
+/// A group of `native.py`, with the most that its geometric mean may take as a multiple of the native time. A group that
+/// needs no package also has the file of its programs.
+type Group = (&'static str, f64, Option<&'static str>);
+
+const GROUPS: [Group; 5] = [
+    ("linear algebra", 3.0, None),
+    ("large arrays", 3.0, None),
+    ("library calls", 1.3, None),
+    ("plain Python", 1.2, Some("plain_programs.py")),
+    ("idiomatic Python", 0.7, Some("idiomatic_programs.py")),
+];
+
 /// The seconds of each run, on both sides.
 #[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
 struct Workload {
     name: String,
-    is_linear_algebra: bool,
-    is_plain: bool,
+    group: String,
     native: Vec<f64>,
     device: Vec<f64>,
+}
+
+impl Workload {
+    /// Returns the device's times as multiples of the native one.
+    fn ratios(&self) -> Vec<f64> {
+        let native = median(&self.native);
+        self.device.iter().map(|it| it / native).collect()
+    }
 }
 
 pub(crate) async fn run(setting: &Setting) -> Result<Vec<Figure>> {
@@ -33,27 +50,33 @@ pub(crate) async fn run(setting: &Setting) -> Result<Vec<Figure>> {
     let venv = python_client_directory(&target_dir()?);
     let workloads: Vec<Workload> = python_script::run(setting, &cluster, &venv, "native.py", &[])?;
     cluster.close().await?;
-    let (mut figures, mut linear_algebra) = (Vec::new(), Vec::new());
-    let (plain, scientific): (Vec<_>, Vec<_>) = workloads.into_iter().partition(|it| it.is_plain);
-    for workload in scientific {
-        let native = median(&workload.native);
-        let ratios: Vec<f64> = workload.device.iter().map(|it| it / native).collect();
-        linear_algebra.extend(workload.is_linear_algebra.then(|| median(&ratios)));
-        let what = format!("{}: device / native", workload.name);
-        figures.push(Figure::low(what, "times", ratios).goal(GOAL));
+    let mut figures = Vec::new();
+    for (group, goal, file) in GROUPS {
+        let members = Vec::from_iter(workloads.iter().filter(|it| it.group == group));
+        if members.is_empty() {
+            continue;
+        }
+        for workload in &members {
+            let what = format!("{}: device / native", workload.name);
+            figures.push(Figure::low(what, "times", workload.ratios()).goal(GOAL));
+        }
+        let ratios = Vec::from_iter(members.iter().map(|it| median(&it.ratios())));
+        figures.push(mean(group, "native", &ratios).goal(goal));
+        if let Some(file) = file {
+            figures.extend(beside_pyodide(group, file, &members).await?);
+        }
     }
-    if !linear_algebra.is_empty() {
-        let mean = geometric_mean(&linear_algebra);
-        let what = "linear algebra, geometric mean: device / native";
-        figures.push(Figure::low(what, "times", vec![mean]).goal(LINEAR_ALGEBRA_GOAL));
-    }
-    figures.extend(beside_pyodide(&plain).await?);
     Ok(figures)
 }
 
-async fn beside_pyodide(workloads: &[Workload]) -> Result<Vec<Figure>> {
-    let pyodide = PlainPyodide::start().await?;
-    let (mut figures, mut to_native, mut to_pyodide) = (Vec::new(), Vec::new(), Vec::new());
+fn mean(group: &str, baseline: &str, ratios: &[f64]) -> Figure {
+    let what = format!("{group}, geometric mean: device / {baseline}");
+    Figure::low(what, "times", vec![geometric_mean(ratios)])
+}
+
+async fn beside_pyodide(group: &str, file: &str, workloads: &[&Workload]) -> Result<Vec<Figure>> {
+    let pyodide = PlainPyodide::start(file).await?;
+    let (mut figures, mut ratios) = (Vec::new(), Vec::new());
     for workload in workloads {
         let (name, native) = (&workload.name, median(&workload.native));
         let mut theirs = Vec::new();
@@ -62,22 +85,11 @@ async fn beside_pyodide(workloads: &[Workload]) -> Result<Vec<Figure>> {
         }
         // As on the device, the first run does not count.
         theirs.remove(0);
-        let ours: Vec<f64> = workload.device.iter().map(|it| it / native).collect();
-        to_native.push(median(&ours));
-        to_pyodide.push(median(&ours) / median(&theirs));
-        figures.push(Figure::low(format!("{name}: device / native"), "times", ours).goal(GOAL));
-        figures.push(Figure::baseline(
-            format!("{name}: unmodified Pyodide / native"),
-            "times",
-            theirs,
-        ));
+        ratios.push(median(&workload.ratios()) / median(&theirs));
+        let what = format!("{name}: unmodified Pyodide / native");
+        figures.push(Figure::baseline(what, "times", theirs));
     }
     pyodide.close().await?;
-    let mean = |what, ratios: &[f64]| {
-        let what = format!("plain Python, geometric mean: device / {what}");
-        Figure::low(what, "times", vec![geometric_mean(ratios)])
-    };
-    figures.push(mean("native", &to_native));
-    figures.push(mean("unmodified Pyodide", &to_pyodide).goal(INTERPRETER_GOAL));
+    figures.push(mean(group, "unmodified Pyodide", &ratios).goal(INTERPRETER_GOAL));
     Ok(figures)
 }

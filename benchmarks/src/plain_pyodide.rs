@@ -29,8 +29,8 @@ pub(crate) struct PlainPyodide {
 }
 
 impl PlainPyodide {
-    /// Starts Pyodide from the npm package that the pages' build has fetched, and loads `plain_programs.py`.
-    pub(crate) async fn start() -> Result<Self> {
+    /// Starts Pyodide from the npm package that the pages' build has fetched, and loads a file of programs.
+    pub(crate) async fn start(file: &str) -> Result<Self> {
         let files = PackageMirror::of(&target_dir()?.join("wasm/python/node_modules/pyodide"))?;
         let browser = Browser::launch(BrowserKind::Chromium).await?;
         let page = browser
@@ -42,7 +42,7 @@ impl PlainPyodide {
             browser,
             _files: files,
         };
-        let programs = root().join("clients/python/benchmarks/plain_programs.py");
+        let programs = root().join("clients/python/benchmarks").join(file);
         pyodide.run(&fs::read_to_string(programs)?).await?;
         Ok(pyodide)
     }

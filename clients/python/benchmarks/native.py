@@ -11,14 +11,16 @@ from __future__ import annotations
 import argparse
 import json
 import math
+import numbers
 import os
 import sys
 import time
 import warnings
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import Any
 
-from plain_programs import PROGRAMS
+import idiomatic_programs
+import plain_programs
 
 from cluster_client import ClusterExecutor
 
@@ -131,41 +133,54 @@ LINEAR_ALGEBRA: list[Workload] = [
     *(product_float64, product_float32, covariance, linear_system, singular_values, eigenvalues),
     *(principal_components, ridge_regression, perceptron, k_means),
 ]
-OTHERS: list[Workload] = [random_forest, elementwise, group_by, *PROGRAMS]
 
 
-def timed(workload: Workload) -> tuple[float, float]:
+def groups() -> dict[str, Sequence[Workload]]:
+    """The workloads by the names of their groups in `benchmarks/src/native.rs`."""
+    import library_programs
+
+    return {
+        "linear algebra": LINEAR_ALGEBRA,
+        "large arrays": [random_forest, elementwise, group_by],
+        "library calls": library_programs.PROGRAMS,
+        "plain Python": plain_programs.PROGRAMS,
+        "idiomatic Python": idiomatic_programs.PROGRAMS,
+    }
+
+
+def timed(workload: Workload) -> tuple[float, Any]:
     """The seconds and the result."""
     with warnings.catch_warnings():
         warnings.simplefilter("ignore")  # The fits stop before they converge.
         began = time.perf_counter()
-        result = float(workload())
+        result = workload()
         return time.perf_counter() - began, result
 
 
-def measure(pool: ClusterExecutor, workload: Workload, runs: int) -> dict[str, Any]:
+def measure(pool: ClusterExecutor, group: str, workload: Workload, runs: int) -> dict[str, Any]:
     """Times a workload on both sides, and exits if they disagree. The first run only imports packages."""
     # A forest's random splits depend on the width of integers.
     tolerance = 1e-2 if workload is random_forest else 1e-5
     native, device = [], []
     for _ in range(1 + runs):
         (native_seconds, expected), (device_seconds, result) = timed(workload), pool.submit(timed, workload).result()
-        if not math.isclose(result, expected, rel_tol=tolerance):
+        is_close = isinstance(expected, numbers.Real) and math.isclose(result, expected, rel_tol=tolerance)
+        if not is_close and result != expected:
             sys.exit(f"{workload.__name__} gives {result} on a device, and {expected} here")
         native.append(native_seconds)
         device.append(device_seconds)
     name = workload.__name__.replace("_", " ")
-    kinds = {"isLinearAlgebra": workload in LINEAR_ALGEBRA, "isPlain": workload in PROGRAMS}
-    return {"name": name, **kinds, "native": native[1:], "device": device[1:]}
+    return {"name": name, "group": group, "native": native[1:], "device": device[1:]}
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--brief", action="store_true", help="only check that plain Python runs")
-    workloads, runs = (PROGRAMS[:1], 1) if parser.parse_args().brief else (LINEAR_ALGEBRA + OTHERS, RUNS)
     os.environ.update(OMP_NUM_THREADS="1", OPENBLAS_NUM_THREADS="1", MKL_NUM_THREADS="1")
+    is_brief = parser.parse_args().brief
+    chosen, runs = ({"plain Python": plain_programs.PROGRAMS[:1]}, 1) if is_brief else (groups(), RUNS)
     with ClusterExecutor(progress=False) as pool:
-        json.dump([measure(pool, workload, runs) for workload in workloads], sys.stdout)
+        json.dump([measure(pool, group, it, runs) for group, members in chosen.items() for it in members], sys.stdout)
 
 
 if __name__ == "__main__":
