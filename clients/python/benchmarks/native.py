@@ -4,6 +4,7 @@
 
 The cluster is the one in CLUSTER_HOST, and should have one slot. Each workload is timed where it runs, on both sides
 in turns. Prints JSON: a list with each workload's seconds. `cargo xtask bench native` runs this and prints the ratios.
+NATIVE_ONLY selects groups by parts of their names, between commas.
 """
 
 from __future__ import annotations
@@ -179,6 +180,8 @@ def main() -> None:
     os.environ.update(OMP_NUM_THREADS="1", OPENBLAS_NUM_THREADS="1", MKL_NUM_THREADS="1")
     is_brief = parser.parse_args().brief
     chosen, runs = ({"plain Python": plain_programs.PROGRAMS[:1]}, 1) if is_brief else (groups(), RUNS)
+    parts = os.environ.get("NATIVE_ONLY", "").split(",")
+    chosen = {name: members for name, members in chosen.items() if any(it in name for it in parts)}
     with ClusterExecutor(progress=False) as pool:
         json.dump([measure(pool, group, it, runs) for group, members in chosen.items() for it in members], sys.stdout)
 
