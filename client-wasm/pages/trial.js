@@ -9,7 +9,7 @@ import { parseKeepingDigits, sendRequest } from '{{sibling:requests.js}}';
 
 const TRIAL_TIMEOUT_MS = 10000;
 const LONGEST_CHECK_MS = 2000;
-// Allows for the first download of Python, which has 9 MB.
+// Allows for the first download of Python, which has 10 MB.
 const LONGEST_START_MS = 60000;
 const MAX_RESULT_BYTES = 1048576;
 
