@@ -2,7 +2,7 @@
 
 use crate::coverage::case;
 use crate::cpython::{CodeUnit, Frame, LIST, RUNTIME, STR, StackRef, Thread};
-use crate::entry::take_handover;
+use crate::handover::take_handover;
 use crate::machine::Machine;
 use crate::opcodes::*;
 use crate::references::require;

@@ -4,12 +4,12 @@
 //! loop leaves before the frame has returned or yielded.
 
 use core::mem::MaybeUninit;
-use core::ptr::null_mut;
 
 use crate::coverage::case;
 use crate::cpython::{CodeUnit, Frame, Function, Object, StackRef, Thread, Tuple};
 use crate::dispatch::fast_loop;
 use crate::frames::push_frame_for_c;
+use crate::handover::hand_over;
 use crate::opcodes::{INTERPRETER_EXIT, units};
 use crate::references::require;
 
@@ -35,14 +35,6 @@ struct Entry {
     /// `stack.js` estimates the depth of the engine's stack from that of the one in linear memory.
     _padding: [u8; 80],
 }
-
-/// What the loop had when it left a call of `evaluate`, until the interpreter has started.
-struct Handover {
-    next: *mut CodeUnit,
-    recursion_remaining: i32,
-}
-
-static mut HANDOVER: Handover = unsafe { core::mem::zeroed() };
 
 #[link(wasm_import_module = "replaced")]
 unsafe extern "C" {
@@ -111,13 +103,7 @@ unsafe extern "C" fn evaluate(thread: *mut Thread, frame: *mut Frame, mode: usiz
     if current == below {
         return case((*entry).result.object());
     }
-    // The interpreter would check the recursion limit a second time. It starts at the instruction that has run last,
-    // which a tracer must still find in the frame.
-    let recursion_remaining = (&raw mut (*thread).recursion_remaining).replace(1);
-    HANDOVER = Handover {
-        next,
-        recursion_remaining,
-    };
+    hand_over(thread, next);
     case(original_evaluate(thread, frame, current.addr()))
 }
 
@@ -127,12 +113,4 @@ unsafe fn check_room(thread: *mut Thread, stack: usize) -> Option<()> {
     require((*thread).recursion_remaining > 0)?;
     require(stack > get_evaluation_boundary() + EVALUATE_BYTES)?;
     require(stack > (*thread).stack_limit + INTERPRETER_BYTES)
-}
-
-/// Returns the instruction that CPython must run, if its interpreter has just started after a handover.
-#[inline(always)]
-pub(crate) unsafe fn take_handover(thread: *mut Thread) -> Option<*mut CodeUnit> {
-    require(!HANDOVER.next.is_null())?;
-    (*thread).recursion_remaining = HANDOVER.recursion_remaining;
-    Some((&raw mut HANDOVER.next).replace(null_mut()))
 }

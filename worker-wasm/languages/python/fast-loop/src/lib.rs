@@ -48,6 +48,7 @@ mod free_lists;
 mod functions;
 mod generations;
 mod generators;
+mod handover;
 mod hash_tables;
 mod instances;
 mod iteration;
