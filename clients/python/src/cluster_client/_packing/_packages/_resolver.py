@@ -233,7 +233,8 @@ class Resolver:
             offer = f"offers only {self._offered[name]}"
         return (
             f"There is no wheel of {wanted} that runs in browsers, and the server {offer}. "
-            "Build a wheel for Pyodide and give its path in packages=[…], or do without it"
+            "Give the path of a wheel for Pyodide in packages=[…], or ask the operator to put one into `wheels/` in "
+            "the server's data directory"
         )
 
     def _demand_dependencies(self, name: str, source: Source) -> None:
