@@ -10,7 +10,7 @@ import { brotliDecompressSync } from 'node:zlib';
 const root = join(import.meta.dirname, '../../..');
 const pack = brotliDecompressSync(readFileSync(process.env.PYTHON_PACK ?? join(root, 'dist/python.pack')));
 const mirror = process.env.PYTHON_WHEELS ?? join(root, 'target/python-wheels');
-/** The same wheels as a server edits them. */
+/** The directory with the mirror's wheels as a server edits them. */
 export const served = process.env.SERVED_WHEELS ?? join(mirror, 'served');
 export const nativePython = join(mirror, '../python-client/bin/python');
 /** NumPy's loops for AVX-512 are no reference: with them, `power.reduce` and `arctan2.reduce` skip elements. */

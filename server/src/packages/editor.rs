@@ -27,7 +27,7 @@ pub(crate) struct Edited {
 }
 
 impl Edited {
-    /// Blocks.
+    /// Writes the wheel to `output`. Blocks.
     pub(crate) fn copy_to(&self, output: &mut impl Write) -> io::Result<u64> {
         let mut file = self.file.lock().unwrap_or_else(PoisonError::into_inner);
         file.rewind()?;

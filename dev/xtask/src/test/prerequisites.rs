@@ -49,7 +49,7 @@ pub(super) enum Need {
     PackageTools,
     Axe,
     Wheels,
-    /// Those wheels as a server edits them.
+    /// The scientific wheels as a server edits them.
     ServedWheels,
     Pages,
     WasmCheck,

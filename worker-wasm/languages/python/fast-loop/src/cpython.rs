@@ -679,7 +679,7 @@ impl Generator {
     pub(crate) const SUSPENDED: i8 = -2;
     /// A generator in a lower state can be resumed.
     pub(crate) const EXECUTING: i8 = 0;
-    /// It has ended, and its frame refers only to the code.
+    /// The state of a generator that has ended, and whose frame refers only to the code.
     pub(crate) const CLEARED: i8 = 4;
 }
 

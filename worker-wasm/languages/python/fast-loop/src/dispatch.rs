@@ -173,7 +173,7 @@ pub(crate) unsafe fn step(it: &mut Machine) -> Option<()> {
         CALL_BUILTIN_FAST | CALL_NON_PY_GENERAL => case(call_library(it)?),
         CALL_METHOD_DESCRIPTOR_FAST | CALL_METHOD_DESCRIPTOR_NOARGS | CALL_METHOD_DESCRIPTOR_O => case(call_library(it)?),
 
-        // These would otherwise go through a second table.
+        // Without arms of their own, the frequent switches of frames would go through a second jump table.
         CALL_PY_EXACT_ARGS if !it.is_stepping => switch_frames(it, CALL_PY_EXACT_ARGS)?,
         FOR_ITER_GEN if !it.is_stepping => switch_frames(it, FOR_ITER_GEN)?,
         RESUME_CHECK if !it.is_stepping => switch_frames(it, RESUME_CHECK)?,

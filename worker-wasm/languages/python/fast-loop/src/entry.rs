@@ -19,7 +19,7 @@ const INTERPRETER_BYTES: usize = 8 << 10;
 /// The bit of a vector call's count that is a flag.
 const ARGUMENTS_OFFSET: usize = 1 << 31;
 
-/// A frame continues at the first after a return, and at the last after a `yield`.
+/// The code of an `Entry`, which continues at its first instruction after a return, and at its last after a `yield`.
 static EXITS: [CodeUnit; units::FOR_ITER + 1] = [const {
     CodeUnit {
         opcode: INTERPRETER_EXIT,
