@@ -4,7 +4,7 @@ use crate::coverage::case;
 use crate::cpython::cache::{DESCRIPTOR, KEYS_VERSION, OFFSET, TYPE_VERSION};
 use crate::cpython::unexported::GET_FIELD;
 use crate::cpython::{FUNCTION, Field, MODULE, Module, OBJECT, Object, StackRef, TYPE, Type};
-use crate::hash_tables::find_in_dict;
+use crate::hash_tables::existing_value;
 use crate::instances::{class_attribute, inline_values, own_slot, values_of};
 use crate::machine::Machine;
 use crate::opcodes::units;
@@ -116,9 +116,9 @@ impl Machine {
         }
         if let Some(module) = exactly::<Module>(owner, MODULE) {
             // CPython caches nothing for a module that has `__getattr__`, as NumPy does.
-            let entry = find_in_dict((*module).dict.cast_mut(), StackRef::uncounted(name))?;
-            require(shared.is_null() && !entry.is_null())?;
-            return case(self.load_attribute((*entry).value));
+            let value = existing_value((*module).dict.cast_mut(), StackRef::uncounted(name))?;
+            require(shared.is_null())?;
+            return case(self.load_attribute(value));
         }
         require((*class).get_attribute == (*OBJECT).get_attribute)?;
         if (*class).flags & Type::IS_TUPLE != 0 {

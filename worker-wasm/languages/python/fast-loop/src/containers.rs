@@ -7,7 +7,9 @@ use crate::cpython::unexported::SET_ITEM_NAME;
 use crate::cpython::{
     DICT, Descriptor, Dict, FROZEN_SET, LIST, Object, SET, SLOT_WRAPPER, StackRef, TUPLE, Type,
 };
-use crate::hash_tables::{add_to_set, find_in_dict, find_or_add_in_dict, is_in_set};
+use crate::hash_tables::{
+    add_to_set, existing_value, find_in_dict, find_or_add_in_dict, is_in_set,
+};
 use crate::instances::class_attribute;
 use crate::machine::Machine;
 use crate::opcodes::units;
@@ -82,9 +84,7 @@ pub(crate) unsafe fn contains(container: *mut Object, key: StackRef) -> Option<b
 #[inline(always)]
 pub(crate) unsafe fn value_in_dict(dict: *mut Object, key: StackRef) -> Option<*mut Object> {
     let inherits = |it: *const Type| (*(*it).mapping).load == (*(*DICT).mapping).load;
-    let entry = find_in_dict(as_dict(dict, inherits)?, key)?;
-    require(!entry.is_null())?;
-    Some((*entry).value)
+    existing_value(as_dict(dict, inherits)?, key)
 }
 
 impl Machine {

@@ -12,7 +12,7 @@ use crate::cpython::{
     interpreter,
 };
 use crate::creation::allocate;
-use crate::hash_tables::find_in_dict;
+use crate::hash_tables::existing_value;
 use crate::machine::Machine;
 use crate::opcodes::SET_FUNCTION_ATTRIBUTE;
 use crate::references::{exactly, require};
@@ -20,13 +20,6 @@ use crate::references::{exactly, require};
 /// The arguments of `SET_FUNCTION_ATTRIBUTE`.
 const DEFAULTS: usize = 1;
 const CLOSURE: usize = 8;
-
-#[inline(always)]
-unsafe fn global(globals: *mut Dict, name: *mut Object) -> Option<*mut Object> {
-    let entry = find_in_dict(globals, StackRef::uncounted(name))?;
-    require(!entry.is_null())?;
-    Some((*entry).value)
-}
 
 impl Machine {
     #[inline(always)]
@@ -36,8 +29,8 @@ impl Machine {
         require((*interpreter()).function_watchers == 0)?;
         let globals = exactly::<Dict>((*self.frame).globals.cast_mut().cast(), DICT)?;
         let (module, builtins) = (
-            global(globals, MODULE_NAME)?,
-            global(globals, BUILTINS_NAME)?,
+            existing_value(globals, StackRef::uncounted(MODULE_NAME))?,
+            existing_value(globals, StackRef::uncounted(BUILTINS_NAME))?,
         );
         let builtins = match exactly::<Module>(builtins, MODULE) {
             Some(module) => (*module).dict,

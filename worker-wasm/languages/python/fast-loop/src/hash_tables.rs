@@ -204,6 +204,14 @@ pub(crate) unsafe fn find_in_dict(dict: *mut Dict, key: StackRef) -> Option<*mut
     find_in_keys((*dict).keys, key)
 }
 
+/// Leaves if the key is missing.
+#[inline(always)]
+pub(crate) unsafe fn existing_value(dict: *mut Dict, key: StackRef) -> Option<*mut Object> {
+    let entry = find_in_dict(dict, key)?;
+    require(!entry.is_null())?;
+    Some((*entry).value)
+}
+
 /// Returns the entry of `key`. If that is new, it has a reference to `key`, and a null that the caller must replace.
 #[inline(always)]
 pub(crate) unsafe fn find_or_add_in_dict(dict: *mut Dict, key: StackRef) -> Option<*mut StrEntry> {
