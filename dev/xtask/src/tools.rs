@@ -3,6 +3,7 @@
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 
 use anyhow::{Context, Result, ensure};
@@ -343,7 +344,7 @@ pub(crate) fn ensure_packages(names: &[&str]) -> Result<()> {
         "the deployment tests need root on a Debian-like system with apt-get"
     );
     std::fs::create_dir_all(directory.join("partial"))?;
-    run(apt().arg("update"))?;
+    update_package_lists()?;
     let archives = format!("Dir::Cache::archives={}", directory.display());
     run(apt()
         .args([
@@ -383,9 +384,18 @@ pub(crate) fn install(package: &str) -> Result<bool> {
         return Ok(false);
     }
     println!("{package} is missing: installing it");
-    run(apt().arg("update"))?;
+    update_package_lists()?;
     run(apt().args(["install", "-y", "--no-install-recommends", package]))?;
     Ok(true)
+}
+
+/// Updates apt's lists once for all the packages that a command installs.
+fn update_package_lists() -> Result<()> {
+    static IS_UPDATED: AtomicBool = AtomicBool::new(false);
+    if !IS_UPDATED.swap(true, Ordering::Relaxed) {
+        run(apt().arg("update"))?;
+    }
+    Ok(())
 }
 
 fn apt() -> Command {
