@@ -57,12 +57,23 @@ impl Cluster {
 
     /// Starts `count` devices with one thread each, and a server with the scientific wheels unless this is a smoke test.
     pub(crate) async fn start_scientific(setting: &Setting, count: usize) -> Result<Self> {
+        Self::start_scientific_in(setting, BrowserKind::Chromium, count).await
+    }
+
+    pub(crate) async fn start_scientific_in(
+        setting: &Setting,
+        kind: BrowserKind,
+        count: usize,
+    ) -> Result<Self> {
         let wheels = match setting.wheels.clone() {
             None if !setting.is_smoke => Some(python_wheels()?),
             wheels => wheels,
         };
-        let cluster = Self::start_with(setting, BrowserKind::Chromium, count, wheels).await?;
-        cluster.show().await?;
+        let cluster = Self::start_with(setting, kind, count, wheels).await?;
+        // Only Chromium's protocol has the command.
+        if kind == BrowserKind::Chromium {
+            cluster.show().await?;
+        }
         cluster.use_one_thread_each().await?;
         Ok(cluster)
     }

@@ -38,7 +38,7 @@ use testkit::artifacts::root;
 use testkit::process::stop_signal;
 
 use report::{Figure, Report, Section};
-use setting::Setting;
+use setting::{Engine, Setting};
 
 /// Measures the cluster against baselines of the same run.
 #[derive(Debug, Parser)]
@@ -67,6 +67,9 @@ struct Args {
     /// A directory with Pyodide's scientific wheels. Without it, `native` and `cold` use the wheels of the tests.
     #[arg(long, value_name = "DIRECTORY")]
     wheels: Option<PathBuf>,
+    /// The browser of `native`.
+    #[arg(long, value_enum, default_value_t)]
+    browser: Engine,
     /// GiB of the large data set.
     #[arg(long, value_name = "N", default_value_t = 1)]
     gib: u64,
@@ -201,6 +204,7 @@ async fn measure(args: &Args) -> Result<()> {
     let mut setting = Setting::new(args.smoke, args.server.clone(), disk)?;
     (setting.gib, setting.is_long) = (args.gib, args.long);
     setting.wheels.clone_from(&args.wheels);
+    setting.engine = args.browser;
     let mut report = Report::begin(&root(), args.smoke);
     println!("{}\n", report.heading());
     let part_file = || root().join("target/bench-part.json");

@@ -3,6 +3,7 @@
 
 use anyhow::Result;
 use serde::Deserialize;
+use testkit::BrowserKind;
 use testkit::artifacts::{python_client_directory, target_dir};
 
 use crate::browser::Cluster;
@@ -46,7 +47,8 @@ impl Workload {
 }
 
 pub(crate) async fn run(setting: &Setting) -> Result<Vec<Figure>> {
-    let cluster = Cluster::start_scientific(setting, 1).await?;
+    let kind = setting.engine.browser();
+    let cluster = Cluster::start_scientific_in(setting, kind, 1).await?;
     let venv = python_client_directory(&target_dir()?);
     let workloads: Vec<Workload> = python_script::run(setting, &cluster, &venv, "native.py", &[])?;
     cluster.close().await?;
@@ -63,7 +65,7 @@ pub(crate) async fn run(setting: &Setting) -> Result<Vec<Figure>> {
         let ratios = Vec::from_iter(members.iter().map(|it| median(&it.ratios())));
         figures.push(mean(group, "native", &ratios).goal(goal));
         if let Some(file) = file {
-            figures.extend(beside_pyodide(group, file, &members).await?);
+            figures.extend(beside_pyodide(kind, group, file, &members).await?);
         }
     }
     Ok(figures)
@@ -74,8 +76,13 @@ fn mean(group: &str, baseline: &str, ratios: &[f64]) -> Figure {
     Figure::low(what, "times", vec![geometric_mean(ratios)])
 }
 
-async fn beside_pyodide(group: &str, file: &str, workloads: &[&Workload]) -> Result<Vec<Figure>> {
-    let pyodide = PlainPyodide::start(file).await?;
+async fn beside_pyodide(
+    kind: BrowserKind,
+    group: &str,
+    file: &str,
+    workloads: &[&Workload],
+) -> Result<Vec<Figure>> {
+    let pyodide = PlainPyodide::start(kind, file).await?;
     let (mut figures, mut ratios) = (Vec::new(), Vec::new());
     for workload in workloads {
         let (name, native) = (&workload.name, median(&workload.native));

@@ -30,12 +30,10 @@ pub(crate) struct PlainPyodide {
 
 impl PlainPyodide {
     /// Starts Pyodide from the npm package that the pages' build has fetched, and loads a file of programs.
-    pub(crate) async fn start(file: &str) -> Result<Self> {
+    pub(crate) async fn start(kind: BrowserKind, file: &str) -> Result<Self> {
         let files = PackageMirror::of(&target_dir()?.join("wasm/python/node_modules/pyodide"))?;
-        let browser = Browser::launch(BrowserKind::Chromium).await?;
-        let page = browser
-            .open(&format!("{}package.json", files.url()))
-            .await?;
+        let browser = Browser::launch(kind).await?;
+        let page = browser.open(&format!("{}pyodide.mjs", files.url())).await?;
         page.evaluate(START).await?;
         let pyodide = Self {
             page,

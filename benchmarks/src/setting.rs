@@ -5,13 +5,33 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, Result};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tempfile::TempDir;
-use testkit::ServerSetup;
 use testkit::artifacts::program;
+use testkit::{BrowserKind, ServerSetup};
 
 /// The API key of the benchmark servers.
 pub(crate) const KEY: &str = "000102030405060708090a0b0c0d0e0f";
 /// File descriptors reserved for uses other than connections.
 const OTHER_FILES: u64 = 200;
+
+/// The current browsers, one for each engine.
+#[derive(Debug, Clone, Copy, Default, clap::ValueEnum)]
+pub(crate) enum Engine {
+    #[default]
+    Chromium,
+    Firefox,
+    /// WebKitGTK, which needs a display, such as that of `xvfb-run`.
+    Webkit,
+}
+
+impl Engine {
+    pub(crate) const fn browser(self) -> BrowserKind {
+        match self {
+            Self::Chromium => BrowserKind::Chromium,
+            Self::Firefox => BrowserKind::Firefox,
+            Self::Webkit => BrowserKind::WebKit,
+        }
+    }
+}
 
 /// The options of a benchmark run.
 #[derive(Debug)]
@@ -23,6 +43,7 @@ pub(crate) struct Setting {
     pub(crate) is_long: bool,
     /// A directory with Python wheels for the server.
     pub(crate) wheels: Option<PathBuf>,
+    pub(crate) engine: Engine,
     server: PathBuf,
     disk: PathBuf,
 }
@@ -35,6 +56,7 @@ impl Setting {
             gib: 1,
             is_long: false,
             wheels: None,
+            engine: Engine::default(),
             server: server.map_or_else(|| program("cluster-server"), Ok)?,
             disk,
         })
