@@ -19,6 +19,9 @@ const nativeVariables = { ...process.env, NPY_DISABLE_CPU_FEATURES: 'X86_V4' };
 // Pyodide must not see that this is Node, and a channel of its scheduler would keep the process alive.
 for (const name of ['process', 'MessageChannel']) Reflect.deleteProperty(globalThis, name);
 
+/** @type {Set<WebAssembly.Module>} V8 compiles the interpreter only once while its module is held, as a device's frame does. */
+const held = new Set();
+
 /** @typedef {Record<string, string | Uint8Array>} Contents */
 
 /** @param {Buffer} data */
@@ -59,7 +62,7 @@ data = io.BytesIO()
 with zipfile.ZipFile(data, 'w') as archive:
     for name, text in json.load(sys.stdin).items(): archive.writestr(zipfile.ZipInfo(name), text, zipfile.ZIP_DEFLATED)
 sys.stdout.buffer.write(data.getvalue())`;
-  return execFileSync('python3', ['-c', script], { input: JSON.stringify(members) });
+  return execFileSync(nativePython, ['-S', '-c', script], { input: JSON.stringify(members) });
 }
 
 /** Returns NumPy's own browser wheel, which is newer than Pyodide's build. No server applies the profile to it. */
@@ -114,7 +117,7 @@ export async function startExecutor(cache = {}, hasUnsafeWasmGc = false, members
       warn: (/** @type {string} */ line) => lines.push(`warn: ${line}`),
     },
     hasUnsafeWasmGc,
-    hold() {},
+    hold: (/** @type {WebAssembly.Module} */ module) => held.add(module),
     lack: (/** @type {string} */ kind, name = '') => void misses.push(`${kind} ${name}`),
     restartClock() {},
     // This process's globals are also those of the tests.
