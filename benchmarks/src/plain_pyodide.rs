@@ -7,8 +7,8 @@ use serde_json::{Value, json};
 use testkit::artifacts::{root, target_dir};
 use testkit::{Browser, BrowserKind, PackageMirror, Page};
 
-/// Starts the worker, and defines `python(code)`.
-const START: &str = r#"{
+/// Starts the worker, and defines `python(code)`. WebDriver evaluates only expressions.
+const START: &str = r#"(() => {
     const source = `
         import { loadPyodide } from '${location.origin}/pyodide.mjs';
         const started = loadPyodide();
@@ -19,8 +19,8 @@ const START: &str = r#"{
         worker.onerror = ({ message }) => reject(new Error(message));
         worker.postMessage(code);
     });
-    null
-}"#;
+    return null;
+})()"#;
 
 pub(crate) struct PlainPyodide {
     page: Page,
