@@ -302,7 +302,7 @@ STATEMENT_FORMS = """
     [list].extend([<any>]) ; [int] = <int> * <int> + <int> ; see(<list>, <tuple>, <owner>)
     see([int] % 2**61, [int] >> 0, [int] * 1) ; see(max(0.0, -0.0, 0), min([int], [int]))
     see(overflow(), <float>, abs(complex(math.nan))) ; see(overflow(), <complex>, abs(complex(math.nan)))
-    [any] = [Noisy(1), [any], Noisy(2), [any]] ; [any] = Plain(<float>) ; watched = weak(Plain(1))
+    [any] = flanked(Noisy(1), [any], Noisy(2), [any]) ; [any] = Plain(<float>) ; watched = weak(Plain(1))
     see(list(steps(<tuple>)), list(map(first, <list>, <list>))) ; through_c(10**4) ; see(list(map(optional, <list>)))
     see(next(it for it in <list>)) ; see(tuple((it, cell) for it in <tuple>)) ; [any] = enclosing(<any>)()
     watched = weak(enclosing(<any>)) ; renamed(lambda: cell) ; see(*renamed(steps(<list>))) ; watched = ended(<list>)
@@ -376,6 +376,12 @@ def depth(remaining):
 
 def through_c(remaining):
     return 0.5 if remaining <= 0 else next(map(through_c, [remaining - 1])) + 1.0
+
+
+def flanked(*items):
+    """Returns a list whose finalisers show from which end it is cleared."""
+    at_both_ends = Noisy(0)
+    return [at_both_ends, *items, at_both_ends]
 
 
 def enclosing(value):
