@@ -1,6 +1,6 @@
 // @ts-check
 // Starts a variant of Pyodide's module in Node, with the runtime's stack guards but without its adapter.
-import { readFileSync, writeSync } from 'node:fs';
+import { readdirSync, readFileSync, writeSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import process from 'node:process';
 import { hideNode, loadPython, makeReproducible, pyodideFiles } from '../../../../worker-wasm/languages/python/loader.mjs';
@@ -35,6 +35,21 @@ export async function start(folder, module) {
   // This selects CPython's own collector, which all variants have. See `generations.rs`.
   python.runPython('import gc; gc.set_threshold(2000, 10, -1); gc.collect()');
   return { python, exports };
+}
+
+/**
+ * Copies a folder of this machine into Python's file system.
+ * @param {Awaited<ReturnType<typeof start>>['python']} python
+ * @param {string} folder
+ * @param {string} target
+ */
+export function copyInto(python, folder, target) {
+  for (const entry of readdirSync(folder, { recursive: true, withFileTypes: true })) {
+    if (!entry.isFile() || entry.name.endsWith('.pyc')) continue;
+    const directory = join(target, entry.parentPath.slice(folder.length));
+    python.FS.mkdirTree(directory);
+    python.FS.writeFile(join(directory, entry.name), readFileSync(join(entry.parentPath, entry.name)));
+  }
 }
 
 /**
