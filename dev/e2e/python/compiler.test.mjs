@@ -42,19 +42,20 @@ def depth(n): return 0 if n == 0 else n * n % 7 * 2 // 2 + (n & 0) * (n | 1) + d
   assert.equal(functions().length, 2);
 });
 
-test('code that would gain nothing is never translated, and a function that has begun to lose is freed', async (t) => {
+test('code that would gain nothing is never compiled, and a function that has begun to lose is freed', async (t) => {
   const code = `def step(total, i): return total + i * i % 7
 def run(item):
   total, is_slow = 0, item == 'slow'
   for i in range(${ITERATIONS}):
-    if is_slow or i % 256 == 0: ''${'.strip()'.repeat(12)}
-    total = step(total, i)
+    if is_slow or i % 256 == 0: ${'import sys;'.repeat(12)}
+    total = total + i * i % 7 if is_slow else step(total, i)
   return total`;
   const hasItems = true;
   const { call, functions } = await start(t, job(code, { hasItems }));
   const modules = t.mock.method(WebAssembly, 'Module');
   assert.equal(await call(job(`${code}\n# another program`, { hasItems }), 'slow'), TOTAL);
-  assert.equal(modules.mock.callCount(), 0);
+  // The one module is the translator's own.
+  assert.equal(modules.mock.callCount(), 1);
   // The short function is inlined.
   assert.equal(await call(job(code, { hasItems }), 'fast'), TOTAL);
   assert.equal(functions().length, 1);

@@ -33,7 +33,7 @@ class Compiler {
     this.translatorBytes = translatorBytes;
     /** @type {WebAssembly.Table} */
     this.table = wasm.compiled_functions;
-    this.table.set(0, python._module.convertJsFunctionToWasm(this.replace.bind(this), 'iiii'));
+    this.table.set(0, python._module.convertJsFunctionToWasm(this.replace.bind(this), 'iiiiii'));
   }
 
   /** @param {string} program the source of the job that runs next */
@@ -48,7 +48,7 @@ class Compiler {
   replace(feedback, slot) {
     try {
       const bytes = feedback === 0 ? undefined : this.translate(feedback);
-      const imports = { python: this.wasm, tests: { probe: this.probes?.probe ?? 0 } };
+      const imports = { python: this.wasm, tests: { compiled_probe: this.probes?.probe ?? 0 } };
       const instance = bytes && new WebAssembly.Instance(new WebAssembly.Module(bytes), imports);
       this.put(slot, /** @type {Function | undefined} */ (instance?.exports.run));
       return bytes?.length ?? 0;

@@ -14,6 +14,11 @@ use wasm_encoder::{BlockType, ExportKind, FuncType, ValType};
 
 use super::pinned::{self, locals};
 
+/// `PARAMETERS` in the compiler's `assembler.rs`.
+const COMPILED_PARAMETERS: usize = 5;
+/// The opcode that fails for a null, and keeps an exception that is already set.
+const GET_LEN: i32 = 18;
+
 /// Indices of functions in the linked module.
 pub(super) struct Linked<'a> {
     /// CPython's bytecode interpreter.
@@ -90,6 +95,7 @@ pub(super) fn link<'a>(
 fn replaceable(module: &Module<'_>, name: &str) -> Result<u32> {
     match name {
         "code_dealloc" => Ok(module.slots[&pinned::FREE_CODE_SLOT]),
+        "gen_iternext" => Ok(module.slots[&pinned::NEXT_OF_GENERATOR_SLOT]),
         "_PyFunction_Vectorcall" => Ok(module.slots[&pinned::CALL_FUNCTION_SLOT]),
         _ => module.exported(name),
     }
@@ -99,6 +105,7 @@ fn resolve<'a>(module: &mut Module<'a>, from: &str, name: &str) -> Result<Instru
     Ok(match (from, name) {
         ("pyodide", _) => Call(module.exported(name)?),
         ("unexported", "genrand_uint32") => Call(pinned::NEXT_RANDOM_WORD),
+        ("unexported", "call_through_trampoline") => Call(pinned::TRAMPOLINE),
         ("replaced", _) => {
             let former = module.functions[replaceable(module, name)? as usize].clone();
             Call(module.add(former))
@@ -107,12 +114,26 @@ fn resolve<'a>(module: &mut Module<'a>, from: &str, name: &str) -> Result<Instru
         ("linker", "set_pause_countdown") => GlobalSet(module.exported("pause_countdown")?),
         ("linker", "get_evaluation_boundary") => GlobalGet(module.exported("stack_evalBoundary")?),
         ("linker", "f64_sqrt") => F64Sqrt,
-        ("linker", "call_compiled") => CallIndirect {
-            type_index: module.type_index(&FuncType::new([ValType::I32; 3], [ValType::I32]))?,
-            table_index: module.exported("compiled_functions")?,
-        },
+        ("linker", "get_stack_pointer") => GlobalGet(module.exported("__stack_pointer")?),
+        ("linker", "set_stack_pointer") => GlobalSet(module.exported("__stack_pointer")?),
+        ("linker", "call_compiled") => {
+            let table = module.exported("compiled_functions")?;
+            indirect_call(module, COMPILED_PARAMETERS, table)
+        }
+        ("linker", _) if let Some(count) = name.strip_prefix("call_slot_") => {
+            indirect_call(module, count.parse()?, 0)
+        }
         _ => bail!("fast-loop imports {from}.{name}, which is unknown"),
     })
+}
+
+/// Returns a call of a function that takes so many words, and returns one.
+fn indirect_call<'a>(module: &mut Module<'a>, words: usize, table_index: u32) -> Instruction<'a> {
+    let signature = FuncType::new(vec![ValType::I32; words], [ValType::I32]);
+    CallIndirect {
+        type_index: module.add_type(&signature),
+        table_index,
+    }
 }
 
 #[expect(
@@ -160,7 +181,11 @@ fn call_before_dispatch(module: &mut Module<'_>, interpreter: u32, fast_loop: u3
         If(BlockType::Empty),
         LocalGet(locals::THREAD), LocalGet(locals::FRAME), LocalGet(locals::NEXT_INSTRUCTION), LocalGet(locals::STACK_END),
         Call(fast_loop), LocalTee(locals::NEXT_INSTRUCTION),
-        I32Load16U(at(0)), LocalTee(locals::OPCODE),
+        // An odd address says that compiled code has raised at the instruction before it.
+        I32Const(1), I32And, If(BlockType::Result(ValType::I32)),
+        LocalGet(locals::NEXT_INSTRUCTION), I32Const(1), I32Sub, LocalSet(locals::NEXT_INSTRUCTION), I32Const(GET_LEN),
+        Else, LocalGet(locals::NEXT_INSTRUCTION), I32Load16U(at(0)), End,
+        LocalTee(locals::OPCODE),
         I32Const(8), I32ShrU, LocalSet(locals::ARGUMENT),
         LocalGet(locals::THREAD), I32Load(at(pinned::CURRENT_FRAME)), LocalTee(locals::FRAME),
         I32Load(at(pinned::STACK_END)), LocalSet(locals::STACK_END),

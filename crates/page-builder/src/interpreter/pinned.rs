@@ -30,6 +30,9 @@ pub(super) const FREE_CODE_SLOT: u32 = 401;
 /// The table slot of `_PyFunction_Vectorcall`, which each Python function has as its `vectorcall`.
 pub(super) const CALL_FUNCTION_SLOT: u32 = 762;
 
+/// The table slot of `gen_iternext`, which `PyGen_Type` has as its `tp_iternext`.
+pub(super) const NEXT_OF_GENERATOR_SLOT: u32 = 637;
+
 /// The interpreter's parameters, and its local variables between two instructions.
 pub(super) mod locals {
     pub(in crate::interpreter) const THREAD: u32 = 0;

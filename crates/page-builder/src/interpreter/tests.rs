@@ -109,7 +109,15 @@ fn places_of(text: &str, crate_root: &Path) -> BTreeSet<String> {
 /// Returns the lines with which a transcript reports the cases of the fast loop, or those of the compiler's runtime.
 fn cases(of_compiler: bool) -> BTreeSet<String> {
     let mut places = places_of("case(", &crate_root());
-    let files = ["records.rs:", "runtime.rs:", "tiers.rs:"];
+    let files = [
+        "call_outs.rs:",
+        "calls.rs:",
+        "direct_calls.rs:",
+        "operations.rs:",
+        "records.rs:",
+        "runtime.rs:",
+        "tiers.rs:",
+    ];
     places.retain(|place| files.iter().any(|it| place.starts_with(it)) == of_compiler);
     (places.iter().map(|it| format!("{REACHED}src/{it}"))).collect()
 }
@@ -173,7 +181,7 @@ const FAULTS: [(&str, &str, &str); 17] = [
     ("hash_tables.rs", " && (*entry).hash != NO_HASH", ""),
     (
         "generators.rs",
-        "(*self.thread).handled = &raw mut (*generator).handled;",
+        "(*thread).handled = &raw mut (*generator).handled;",
         "",
     ),
     (

@@ -1,6 +1,7 @@
 """Each form of the compiler, compiled for ordinary operands and then run on others. Every guard must matter here."""
 
 import collections
+import contextlib
 import ctypes
 import gc
 import itertools
@@ -10,7 +11,21 @@ import sys
 import types
 import weakref
 
-from programs import Child, Guarded, Int, Noisy, Plain, Slotted, alternatives, described, lines, overflow
+from programs import (
+    Child,
+    Guarded,
+    Int,
+    Noisy,
+    Plain,
+    Slotted,
+    alternatives,
+    delegated,
+    described,
+    enclosing,
+    lines,
+    overflow,
+    steps,
+)
 
 WARM_UP_CALLS = 120
 #: The forms are divided among so many seeds.
@@ -38,9 +53,45 @@ TEXTS = "'' ; 'ab' ; 'ac' ; ''.join('ab') ; 'äb' ; 'ab' * 99 ; b'ab' ; 1 ; Item
 ITERATORS = """
     zip([1000, 2.5], 'ab') ; zip([1], [2], [3]) ; zip([1, 2], [3], strict=True) ; zip() ; [(1, 2)] ; enumerate([])
     enumerate([Noisy(1), Noisy(2)]) ; enumerate('ab', 2**31 - 1) ; {1: Noisy(1), 2: 2.5}.items() ; {'ab': 1}
+    enumerate([0.5, 1.5], 2**31 - 1) ; zip(*[iter([1, 2, 3])] * 2) ; zip([1, 2], (3,)) ; zip((1,), [2, 3]) ; {(1, 2)}
+    zip([1], (2,), [3]) ; itertools.repeat((1, 2), 2) ; collecting(enumerate([[0.5], [1.5]])) ; [[1, 2], 'ab']
     {1: (Noisy(1), 2)}.values() ; zip(map(Noisy, 'ab'), range(999, 2000)) ; (it for it in ['ab'])
 """
 ON_ITERATORS = ["zip(range(999), 'abcd'), 0", "enumerate([0.5] * 4), 0", "dict.fromkeys('abcd').items(), 0"]
+ON_ITERATORS += ["zip([1, 2], [0.5, 1.5, 2.5]), 0", "zip([1, 2], [(3, 4), [3, 4]][step % 2]), 0", "{(1, 2), (3, 4)}, 0"]
+ON_ITERATORS += [
+    "[zip([1], [2]), {1: 2}.items(), itertools.repeat((1, 2), 2)][step % 3], 0",
+    "map(divmod, [7], [2]), 0",
+]
+CALLEES = """
+    noted ; warmed(noted_with_default) ; warmed(pair_of, 2) ; lambda x: [x] ; warmed(copy_of(noted), calls=7) ; abs
+    Plain ; monitored(warmed(copy_of(noted))) ; with_own_call(noted) ; ctypes.string_at(id(noted) + 16, 64)
+    Plain(1).method ; steps ; lambda x: 1 / 0 ; lambda x: sys._getframe() ; Slotted ; Returning
+"""
+TERMS = """
+    [] ; [2**62] * 3 ; [-2**62] * 3 ; [0.1] * 10 ; [1, 0.1, 2, True, 1e100, 0.1, -1e100] ; [0.1, 0.2, 1j, 0.1]
+    [math.inf, 1.0] ; [1e308, 1e308, -1e308] ; [1.5, 'a'] ; [0.5, 10**400] ; [0.1, Int(7), 0.2] ; [-0.0] ; [True] * 3
+"""
+NAMESPACES = """
+    {'total': 1, 'value': 300} ; {'value': 1, 'total': 300} ; Globals(total=1, value=2)
+    {'total': Noisy(1), 'value': 1} ; watched_dict({'total': 1, 'value': 2}) ; vars(Totals()) ; {'total': 1}
+"""
+SCRIPT = compile("total = value * 1000 + abs(value)", "<script>", "exec")
+#: The operand that no fast form takes, and others.
+ODD = "Everything() ; Failing() ; None ; 'äb' ; [1, 2]"
+GENERAL_EXPRESSIONS = """
+    a + b ; a[b] ; a < b ; 1 if a < b else 2 ; b in a ; b not in a ; not a ; -a ; ~a ; a.other ; a.other() ; a[b:]
+    [*a] ; a[b:b:b] ; (*a, b) ; {a: b} ; {it for it in a} ; {it: b for it in a} ; f'{a}{a!r:>{b}}{str(a)}' ; a(b, key=b)
+    a(*[b]) ; a(*a, **{}) ; str(*a) ; list(a) ; next(iter(a)) ; str(a).upper() ; str(a).center(b)
+    str(a).split(None, b) ; repr(a) ; divmod(b, b) ; pair_of(b, second=a) ; pair_of(b, first=a) ; noted_with_default(a)
+    list(delegated(a)) ; Derived().method(a) ; [it for it in steps([a, b])]
+    a(b, b, b, b, b, b, b, b, b, b, b, b, b, b, b, b, b, b, b, b, b, b, b, b)
+"""
+GENERAL_STATEMENTS = """
+    a.other = b ; a[b] = b ; del a[b] ; a[b:] = a ; del a[b:] ; x, y = a
+    x = str(b) * 2; x += str(a); x += 'ä'; return x
+    x = {a}; x = Finalised(); x = b ; Finalised() ; for it in a: break ; with contextlib.nullcontext(): return a
+"""
 #: These run one after another, each before a call with the ordinary operands. A change of the globals' keys hides any
 #: later change, since the first guard then fails.
 CHANGES = """
@@ -109,6 +160,56 @@ FORMS = [
     ("for it in a:\n if b: a[it * 2] = it\nreturn it", ["dict.fromkeys('abcd'), 0"], "{'a': 1, 'b': 2}", "0 ; 1"),
     ("return a() * 2, a()", ["seeded().random, 0"], "seeded().random ; seeded().getrandbits ; int ; seeded", "0"),
     ("return a.random() < b, a.random()", ["seeded(), 0.5"], "seeded() ; module(random=int)", "0.5 ; None"),
+    ("return a.getrandbits(b), a.random()", ["seeded(), 9"], "seeded() ; module(getrandbits=abs, random=int)", COUNTS),
+    ("return a.bit_length(), a.bit_length() + b", ["7, 0", "2**40, 0"], NUMBERS, "0"),
+    ("return b(a)", ["7, Int.bit_length"], "7", "Int.bit_length ; Int.bit_count"),
+    ("return a.bit_length()", ["7, 0"], "-7 ; module(bit_length=int)", "0"),
+    ("return -(a + 5), -(a - 5), a // 8, a % 8, a * 3", ["2**40, 0"], f"{INTS} ; 2**63 - 5 ; 5 - 2**63", "0"),
+    ("return math.floor(a), math.ceil(a), math.log2(a)", ["1.5, 0"], NUMBERS, "0"),
+    ("return len(a)", ["{1: 2}, 0", "[[1], 'a', (), {}][step % 4], 0"], f"{SEQUENCES} ; {{1, 2}}", "0"),
+    ("return a[b]", ["'ab', 1"], TEXTS, INDICES),
+    ("return a.upper() == b, b == sys.intern(a.upper())", ["'ab', 'AB'"], TEXTS, "'AB' ; 'AC' ; 'ÄB'"),
+    (
+        "return made(a)[b, b], (b, b) in made(a)",
+        ["lambda: PAIRS, 1"],
+        "lambda: PAIRS ; lambda: {(1, 1): Noisy(1)}",
+        KEYS,
+    ),
+    ("return made(a) in made(b)", ["lambda: 1, lambda: PAIRS"], "twice(OwnKey)", "lambda: TWICE.pop()"),
+    *[(f"a.first = {it}\nreturn a", ["Plain(0), 2", "Slotted(0), 2"], OWNERS, "2 ; Noisy(2)") for it in ("b", "[b]")],
+    (
+        "first = next(a)\nif b: del first\nreturn [y for x, y in a], locals()",
+        ["zip('abc', 'def'), 1"],
+        "zip('abc', 'def')",
+        "0",
+    ),
+    (
+        "for at, (x, y) in zip(range(9), [(1, 2)]): pass\nfor x, y in zip(a, b):\n x = y = a[at] = b[at] = 0\n"
+        " at += 1\n lines.append('step')",
+        ["[1, 2, 3], [1, 2, 3]"],
+        "twice(lambda: [Noisy(1), Noisy(2), Noisy(3)])()",
+        "TWICE.pop().copy() ; [1, 2, 3]",
+    ),
+    *[
+        (f"return sum({it} for it in a)", ["[1, 2, 3], 0", "[0.5] * 3, 0"], TERMS, "0")
+        for it in ("it", "-it", "it > 0")
+    ],
+    # Direct calls, also from C.
+    *[(it, ["noted, 1.5"], CALLEES, "1.5") for it in ("return a(b)", "return list(map(a, [b]))")],
+    ("return a(b)", ["Plain, 1.5", "Slotted, 1.5", "steps, ()", "Plain(1).method, 1.5"], CALLEES, "1.5"),
+    ("return enclosing(made(a))(), lines.append('after')", ["int, 0"], "int ; Finalised", "0"),
+    ("x = made(a)\nnoted(b)\nreturn b", ["int, 0"], "int ; Finalised ; lambda: [{1}]", "0"),
+    ("x = 1\nnoted(a(x))\nreturn x + 1", ["noted, 0"], "watch_caller ; change_caller", "0"),
+    ("return form(a, b - 1) + 1 if b else a()", ["int, 2"], "int", "2 ; 10**3 ; deeply(10**5)"),
+    ("return form(a, b=b - 1) + 1 if b else a()", ["int, 2"], "int", "10**3"),
+    ("exec(SCRIPT, a)\nreturn a['total']", ["{'total': 0, 'value': 2}, 0"], NAMESPACES, "0"),
+    ("exec(SCRIPT, {}, a)\nreturn a['total']", ["{'total': 0.5, 'value': 2}, 0"], NAMESPACES, "0"),
+    ("global value\nvalue = a * 1000\nreturn value", ["7, 0"], NUMBERS, "0"),
+    ("x = b\nx = a * 1000\nx = str(a)\nreturn (lambda: x)()", ["7, 1"], NUMBERS, "1 ; Noisy(1) ; [1]"),
+    # Call-outs.
+    *[(f"return {it}", ["Everything(), 1"], ODD, "1 ; None") for it in alternatives(GENERAL_EXPRESSIONS)],
+    *[(it, ["Everything(), 1"], ODD, "1 ; None") for it in alternatives(GENERAL_STATEMENTS)],
+    ("return a.either, a[b]", ["Plain(1), 0"], OWNERS, "0"),
     # Calls that are inlined, or nearly could be.
     *[
         (f"def leaf(x, y):\n {body}\nreturn leaf({arguments})", ["7, 3", "1.5, 2.5"], NUMBERS, "3 ; 2.5 ; 2**62")
@@ -154,6 +255,75 @@ class Finalised:
         return "Finalised"
 
 
+class Everything:
+    """It has a method in Python for each general form."""
+
+    def answer(self, *others, **named):
+        lines.append(f"asked with {others} {named} at {sys._getframe(1).f_lasti}")
+        return 1
+
+    __add__ = __getitem__ = __setitem__ = __delitem__ = __lt__ = __contains__ = __neg__ = __invert__ = answer
+    __call__ = __setattr__ = __len__ = __hash__ = answer
+
+    def __getattr__(self, name):
+        if name != "other":
+            raise AttributeError(name)
+        return self.answer
+
+    def __iter__(self):
+        return iter(Countdown(self.answer() + 1))
+
+    def __repr__(self):
+        return type(self).__name__
+
+
+class Countdown:
+    def __init__(self, count):
+        self.count = count
+
+    def __iter__(self):
+        return self
+
+    def __next__(self):
+        self.count -= 1
+        if self.count < 0:
+            raise StopIteration
+        return 1 // (self.count != 2)
+
+
+class Failing(Everything):
+    def answer(self, *_, **__):
+        raise ArithmeticError(sys._getframe(1).f_lasti)
+
+    __add__ = __getitem__ = __setitem__ = __delitem__ = __lt__ = __contains__ = __neg__ = __invert__ = answer
+    __call__ = __setattr__ = __len__ = __hash__ = __format__ = answer
+
+    def __iter__(self):
+        return Countdown(4)
+
+
+class Derived(Plain):
+    def __init__(self):
+        super().__init__(1)
+
+
+class Totals:
+    def __init__(self):
+        self.total, self.value = 1, 2
+
+
+class Returning:
+    def __init__(self, value):
+        return value
+
+
+class OwnKey(dict):
+    __hash__ = object.__hash__
+
+    def __del__(self):
+        lines.append("freed its own key")
+
+
 class Globals(dict):
     def __getitem__(self, name):
         return "own" if name == "value" else super().__getitem__(name)
@@ -161,12 +331,80 @@ class Globals(dict):
 
 SHARED = [1, 2]
 UNSEEN = []
+TWICE = []
+PAIRS = {(1, 1): 2.5, 1: 2}
 MONITORING_TOOL = 3
+RECURSION_LIMIT, THRESHOLDS = sys.getrecursionlimit(), (2000,)
 CLASS_OF_FLOAT_MARKER = 10
+
+
+sys.monitoring.use_tool_id(MONITORING_TOOL, "edges")
 
 
 def halved(number):
     return number / 2
+
+
+def noted(value):
+    """Its jump keeps it from being inlined."""
+    return value if value else 0
+
+
+def noted_with_default(value, other=2.5):
+    return value if value else other
+
+
+def pair_of(first, second):
+    return (first, second) if first else None
+
+
+def copy_of(function):
+    return types.FunctionType(function.__code__.replace(), globals())
+
+
+def warmed(function, count=1, calls=WARM_UP_CALLS):
+    """A few calls leave it observed, and many compiled."""
+    for _ in range(calls):
+        function(*[1.5] * count)
+    return function
+
+
+OWN_CALL = ctypes.PYFUNCTYPE(ctypes.py_object, *[ctypes.c_int] * 4)(lambda *_: "own")
+
+
+def with_own_call(function):
+    other = types.FunctionType(function.__code__, globals())
+    ctypes.pythonapi.PyFunction_SetVectorcall(ctypes.py_object(other), OWN_CALL)
+    return other
+
+
+def twice(kind):
+    """Returns a maker, whose result `TWICE` has too."""
+    return lambda: TWICE.append(kind()) or TWICE[-1]
+
+
+def watch_caller(value):
+    monitored(types.FunctionType(sys._getframe(1).f_code, {}))
+    return value
+
+
+def change_caller(value):
+    sys._getframe(1).f_locals["x"] = 0.5
+    return value
+
+
+def deeply(depth):
+    """The limit lasts until the end of the call."""
+    sys.setrecursionlimit(2 * depth)
+    return depth
+
+
+def collecting(iterator):
+    """The next object that the collector tracks asks for a collection."""
+    gc.collect()
+    UNSEEN[:] = [[] for _ in range(40)]
+    gc.set_threshold(gc.get_count()[0])
+    return iterator
 
 
 def with_own_globals(number):
@@ -176,7 +414,6 @@ def with_own_globals(number):
 def monitored(function):
     """A tool watches this function, but not its caller."""
     monitoring, event = sys.monitoring, sys.monitoring.events.PY_RETURN
-    monitoring.use_tool_id(MONITORING_TOOL, "edges")
     monitoring.register_callback(MONITORING_TOOL, event, lambda *it: lines.append(f"monitored {it[1:]}"))
     monitoring.set_local_events(MONITORING_TOOL, function.__code__, event)
     return function
@@ -214,8 +451,13 @@ def without_values(owner):
 
 def watched(owner):
     """A change of the attribute must reach the dictionary's watchers."""
-    ctypes.pythonapi.PyDict_Watch(WATCHER, ctypes.py_object(vars(owner)))
+    watched_dict(vars(owner))
     return owner
+
+
+def watched_dict(table):
+    ctypes.pythonapi.PyDict_Watch(WATCHER, ctypes.py_object(table))
+    return table
 
 
 def add_watcher():
@@ -247,6 +489,8 @@ def outcome_of(function, a, b):
         result = function(a, b)
     except Exception as error:
         return f"{error!r} at {error.__traceback__.tb_next.tb_lasti}"
+    if isinstance(a, dict):
+        a.pop("__builtins__", None)
     if isinstance(result, types.FrameType):
         result = {name: value for name, value in result.f_locals.items() if value is not result}
     if type(a) in (int, float) and type(result) in (int, float, bool):
@@ -269,11 +513,13 @@ def run(body, ordinary, firsts, seconds):
     for step in range(WARM_UP_CALLS):
         try:
             form(*operands(step))
-        except (TypeError, IndexError):
+        except TypeError, IndexError, KeyError:
             continue
     makers = [[(it, eval(f"lambda: {it}", scope)) for it in alternatives(texts)] for texts in (firsts, seconds)]
     for (first, a), (second, b) in itertools.product(*makers):
         lines.append(f"{first}, {second}: {outcome_of(form, a(), b())}")
+        sys.setrecursionlimit(RECURSION_LIMIT)
+        gc.set_threshold(*THRESHOLDS)
     write_near_null(0)
     # It has the keys of the ordinary globals, and so their version.
     scope_of_subclass = Globals(scope)
@@ -302,4 +548,18 @@ def transcript(part):
 
 
 # The texts above use these.
-__all__ = ["Child", "Guarded", "Int", "Noisy", "Plain", "Slotted", "collections", "overflow", "transcript"]
+__all__ = [
+    "Child",
+    "Guarded",
+    "Int",
+    "Noisy",
+    "Plain",
+    "Slotted",
+    "collections",
+    "contextlib",
+    "delegated",
+    "enclosing",
+    "overflow",
+    "steps",
+    "transcript",
+]

@@ -230,7 +230,7 @@ EXPRESSIONS = {
         max(<float>, <int>) ; math.pi ; [float] * [float] ; <float> ** 2 ; (<float> / 1) ** <float>
         <int> ** 0.5
         <float> % <float> ; <int> % 2.5 ; math.sin(<float>) ; math.cos(<int>) ; math.exp(<float>) ; math.log(<float>)
-        math.tanh(<float>) ; math.log(<int>) ; DICE.random() ; roll() ; abs(<complex>) ; min(<float>, <int>, <float>)
+        math.tanh(<float>) ; math.log2(<int>) ; DICE.random() ; roll() ; abs(<complex>) ; min(<float>, <int>, <float>)
     """,
     "complex": "<complex> + <complex> ; <complex> - <complex> ; <complex> * <complex> ; <complex> * <float>",
     "str": """
@@ -282,7 +282,8 @@ STATEMENT_FORMS = """
     for [any] in <list>: see([any]) ; for [any] in <tuple>: pass ; for [any] in steps(<tuple>): see([any])
     for [int] in range(2**30 - 2, 2**30 + 2): see([int]) ; for [int] in range(9 - 99 * step, 300, 97): see([int])
     see([it for it in delegated(<list>)])
-    for [int], [any] in enumerate(<list>, [int]): see([int], [any]) ; for [any] in enumerate(<tuple>): see([any])
+    for [int], [any] in enumerate(<list>, [int]): see([int] * 1, [any])
+    for [any] in enumerate(<tuple>): see([any])
     for [any], [any] in zip(<list>, <tuple>): see([any]) ; for [any], [any] in zip(*[iter(<list>)] * 2): see([any])
     for [any], [any] in enumerate([list], 255): [list].pop() ; for [any] in zip(<tuple>, <list>, <list>): see([any])
     see([hash(it) for it in zip([1.5, 2.5, 3.5, 4.5], range(4))], [hash(it) for it in enumerate([1.5, 2.5, 3.5])])
@@ -297,7 +298,7 @@ STATEMENT_FORMS = """
     for [any] in range([index], 3): pass ; for [any] in <str>: see([any]) ; for [any] in iter(range(299, 302)): pass
     for [any], [any] in enumerate(<str>): see([any]) ; for [any], [any], [any] in zip(<str>, range(255, 259), <list>): 0
     for [any], [any] in small(<dict>).items(): see([any]) ; for [any] in small(<dict>).values(): see([any])
-    for [any] in small([dict]): [dict].pop(<key>, 0) ; for [any] in small(<dict>).items(): see([any])
+    for [any] in small([dict]).keys(): [dict].pop(<key>, 0) ; for [any] in small(<dict>).items(): see([any])
     for [any] in <list>: see([any], FAR) ; if <bool>: see(FAR) ; if not <bool>: see(FAR)
     [list].extend([<any>]) ; [int] = <int> * <int> + <int> ; see(<list>, <tuple>, <owner>)
     see([int] % 2**61, [int] >> 0, [int] * 1) ; see(max(0.0, -0.0, 0), min([int], [int]))
@@ -395,7 +396,7 @@ def renamed(it):
 
 def ended(values):
     generator = (it for it in values)
-    see(*generator)
+    see(*generator, *generator)
     return weak(generator)
 
 
@@ -416,6 +417,7 @@ def steps(values):
         for value in values:
             yield value
             see(sys.exception())
+    return values or None
 
 
 def delegated(values):

@@ -1,7 +1,7 @@
 //! Operators on floats, and on integers whose magnitude has at most 63 bits. A guard fails wherever Python would raise,
 //! would need more bits, or would return an operand itself.
 
-use crate::assembler::{Idioms, local};
+use crate::assembler::{Idioms, Label, local};
 use crate::cpython::Int;
 use crate::feedback::kind::{self, INTS, REALS};
 use crate::imports::Import;
@@ -12,6 +12,7 @@ use crate::translator::Translator;
 
 /// This bound is below the largest `i64` by far more than the rounding error of a product of floats.
 const PRODUCT_LIMIT: f64 = 9.2e18;
+const DIGIT_LIMIT: i64 = 1 << Int::DIGIT_BITS;
 
 impl Translator<'_> {
     pub(crate) fn apply_operator(&mut self) -> Option<()> {
@@ -26,8 +27,8 @@ impl Translator<'_> {
         let number = match operator {
             TRUE_DIVIDE if are_reals => Number::Float,
             // The fast loop has the same limits for these.
-            POWER | REMAINDER if self.it.mostly_leaves() && !are_ints => return None,
-            POWER if are_ints && self.it.mostly_leaves() => return None,
+            POWER | REMAINDER if self.it.site.often_leaves() && !are_ints => return None,
+            POWER if are_ints && self.it.site.often_leaves() => return None,
             ADD | SUBTRACT | MULTIPLY | POWER | REMAINDER if are_reals && has_float => {
                 Number::Float
             }
@@ -87,6 +88,9 @@ impl Translator<'_> {
 
     /// A sum has overflowed if its sign differs from those of both terms.
     fn add_or_subtract(&mut self, adds: bool, left: Operand, right: Operand) {
+        if let Operand::Int(term) = right {
+            return self.add_constant(left, if adds { term } else { -term });
+        }
         let result = Operand::Local(local::INT);
         let mut code = self.code.emit();
         code.get(left).get(right);
@@ -101,24 +105,59 @@ impl Translator<'_> {
         self.case();
     }
 
+    fn add_constant(&mut self, left: Operand, term: i64) {
+        let mut code = self.code.emit();
+        match term >= 0 {
+            true => code.get(left).i64_const(i64::MAX - term).i64_gt_s(),
+            false => code.get(left).i64_const(-i64::MAX - term).i64_lt_s(),
+        };
+        self.fail_if();
+        self.code
+            .emit()
+            .get(left)
+            .i64_const(term)
+            .i64_add()
+            .local_set(local::INT);
+        self.case();
+    }
+
     fn multiply(&mut self, left: Operand, right: Operand) {
+        // Factors of 31 bits need no closer look.
+        let mut code = self.code.emit();
+        for factor in [left, right] {
+            code.get(factor).i64_const(1 << 31).i64_add();
+        }
+        code.i64_or().i64_const(1 << 32).i64_ge_u();
+        self.code.open_if();
         let mut code = self.code.emit();
         code.get(left).f64_convert_i64_s();
         code.get(right).f64_convert_i64_s().f64_mul().f64_abs();
         code.f64_const(PRODUCT_LIMIT.into()).f64_ge();
         self.fail_if();
+        self.code.close(Label::Unnamed);
         let mut code = self.code.emit();
         code.get(left).get(right).i64_mul().local_set(local::INT);
         self.case();
     }
 
     fn divide(&mut self, operator: usize, left: Operand, right: Operand, is_new: bool) {
+        if let Operand::Int(divisor @ 1..DIGIT_LIMIT) = right
+            && divisor.count_ones() == 1
+        {
+            let mut code = self.code.emit();
+            match operator {
+                REMAINDER => code.get(left).i64_const(divisor - 1).i64_and(),
+                _ => code.get(left).i64_const(divisor.ilog2().into()).i64_shr_s(),
+            };
+            code.local_set(local::INT);
+            return self.case();
+        }
         self.code.emit().get(right).i64_const(0).i64_le_s();
         self.fail_if();
         // With a divisor of several digits, a dividend that is its own remainder keeps its identity.
         if operator == REMAINDER && !is_new {
             let mut code = self.code.emit();
-            code.get(right).i64_const(1 << Int::DIGIT_BITS).i64_ge_s();
+            code.get(right).i64_const(DIGIT_LIMIT).i64_ge_s();
             code.get(left).get(right).i64_lt_u().i32_and();
             self.fail_if();
         }
@@ -168,7 +207,7 @@ impl Translator<'_> {
             MULTIPLY => code.f64_mul(),
             TRUE_DIVIDE => code.f64_div(),
             _ => {
-                code.word(operator).call_import(Import::RealOperator);
+                code.word(operator).call_import(Import::REAL_OPERATOR);
                 self.check_library_result();
                 return self.case();
             }

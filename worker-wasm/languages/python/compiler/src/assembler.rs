@@ -5,6 +5,7 @@ use std::mem::offset_of;
 use wasm_encoder::{BlockType, BranchHint, InstructionSink, MemArg, MemArgTarget, ValType};
 
 use crate::cpython::{Frame, Object, StackRef};
+use crate::feedback::MAX_FRAME_WORDS;
 use crate::imports::Import;
 
 /// The parameters and the fixed locals. No scratch value outlives an instruction.
@@ -13,21 +14,25 @@ pub(crate) mod local {
     pub(crate) const FRAME: u32 = 1;
     /// The entry to which control is on its way, or zero.
     pub(crate) const ENTRY: u32 = 2;
-    pub(crate) const EXIT: u32 = 3;
+    /// A `Room` of `feedback.rs`.
+    pub(crate) const ROOM: u32 = 3;
+    /// The `Sink` of a generator, which may be null, or the arguments of a direct call.
+    pub(crate) const EXTRA: u32 = 4;
+    pub(crate) const EXIT: u32 = 5;
     /// Only `stack.rs` and `numbers.rs` use this scratch value, so their methods keep the others.
-    pub(crate) const REFERENCE: u32 = 4;
-    pub(crate) const POINTER: u32 = 5;
-    pub(crate) const INDEX: u32 = 6;
-    pub(crate) const INT: u32 = 7;
-    pub(crate) const FLOAT: u32 = 8;
-    /// The `Gain` since the entry.
-    pub(crate) const GAIN: u32 = 9;
+    pub(crate) const REFERENCE: u32 = 6;
+    pub(crate) const POINTER: u32 = 7;
+    pub(crate) const INDEX: u32 = 8;
+    pub(crate) const INT: u32 = 9;
+    pub(crate) const FLOAT: u32 = 10;
 }
 
-pub(crate) const PARAMETERS: usize = 3;
-const FIXED_LOCALS: [ValType; 7] = {
+/// A form may use the locals of so many places beyond the stack.
+pub(crate) const SCRATCH_PLACES: usize = 32;
+pub(crate) const PARAMETERS: usize = 5;
+const FIXED_LOCALS: [ValType; 6] = {
     use ValType::{F64, I32, I64};
-    [I32, I32, I32, I32, I64, F64, I32]
+    [I32, I32, I32, I32, I64, F64]
 };
 
 /// A block to which code can branch.
@@ -35,6 +40,8 @@ const FIXED_LOCALS: [ValType; 7] = {
 pub(crate) enum Label {
     /// The block ends before the epilogue.
     Exit,
+    /// It ends before the code that leaves the frame.
+    Return,
     /// It ends before the exit of the current instruction's guards.
     Failure,
     /// It ends before the instruction at this position.
@@ -61,13 +68,23 @@ impl Assembler {
             bytes: Vec::new(),
             locals: FIXED_LOCALS.into(),
             hints: Vec::new(),
-            locals_of_places: vec![[0; 3]; crate::feedback::MAX_FRAME_WORDS],
+            locals_of_places: vec![[0; 3]; MAX_FRAME_WORDS + SCRATCH_PLACES],
             open: Vec::new(),
         }
     }
 
     pub(crate) fn emit(&mut self) -> InstructionSink<'_> {
         InstructionSink::new(&mut self.bytes)
+    }
+
+    /// Returns the linear memory that stands for a call of the function, at the ratio of `stack.js`.
+    pub(crate) fn stack_bytes(&self) -> u16 {
+        /// An engine's frames for the function and for the runtime around it, without the locals.
+        const FRAME_BYTES: usize = 320;
+        const RATIO: usize = 6;
+        const ALIGNMENT: usize = 16;
+        ((FRAME_BYTES + size_of::<f64>() * self.locals.len()) / RATIO).next_multiple_of(ALIGNMENT)
+            as u16
     }
 
     /// Returns the position of the next instruction, for `rewind`.
@@ -221,6 +238,6 @@ impl Idioms for InstructionSink<'_> {
     }
 
     fn call_import(&mut self, function: Import) -> &mut Self {
-        self.call(function as u32)
+        self.call(function.index())
     }
 }

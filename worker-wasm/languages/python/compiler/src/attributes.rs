@@ -164,12 +164,17 @@ impl Translator<'_> {
         Some(())
     }
 
-    /// Replaces an attribute. Adding one, as `__init__` does, is the fast loop's work.
+    /// Replaces an attribute, or adds one as `__init__` does.
     pub(crate) fn store_attribute(&mut self) -> Option<()> {
         let ([value, owner], opcode) = (self.state.operands(), self.it.opcode);
         matches!(opcode, STORE_ATTR_INSTANCE_VALUE | STORE_ATTR_SLOT).then_some(())?;
-        (!self.is_temporary(owner) && !self.it.site.adds_attribute).then_some(())?;
-        self.prepare_replacement(value)?;
+        (!self.is_temporary(owner)).then_some(())?;
+        let (offset, site) = (self.it.cached_unit(OFFSET), self.it.site);
+        match (site.adds_attribute, site.replaces_attribute) {
+            (true, true) => return None,
+            (true, false) => self.store(value),
+            (false, _) => self.prepare_replacement(value)?,
+        }
         self.ensure_object(owner);
         self.guarded(|it| {
             it.check_shared(owner, 1);
@@ -183,12 +188,60 @@ impl Translator<'_> {
                 it.fail_if();
             }
             it.emit_object(owner);
-            it.code.emit().word(it.it.cached_unit(OFFSET)).i32_add();
-            it.replace_or_fail(value);
+            if site.adds_attribute {
+                it.code.emit().load(offset);
+                it.fail_if();
+            } else {
+                it.code.emit().word(offset).i32_add();
+                it.replace_or_fail(value);
+            }
         });
+        if site.adds_attribute {
+            self.add_attribute(value, owner);
+        }
         self.case();
         self.discard(1);
         self.state.stack.pop();
         Some(())
+    }
+
+    fn add_attribute(&mut self, value: usize, owner: usize) {
+        let offset = self.it.cached_unit(OFFSET);
+        self.own(value);
+        self.emit_object(owner);
+        self.emit_object(value);
+        self.code.emit().store(offset);
+        if self.it.opcode == STORE_ATTR_SLOT {
+            return self.case();
+        }
+        // The indices of the attributes follow their values, in the order of insertion.
+        let (size, values) = (
+            at(offset_of!(InlineValues, size)),
+            offset_of!(InlineValues, values),
+        );
+        self.emit_object(owner);
+        let mut code = self.code.emit();
+        code.local_tee(local::POINTER)
+            .local_get(local::POINTER)
+            .load_class();
+        code.load(offset_of!(Type, instance_bytes))
+            .local_tee(local::INDEX)
+            .i32_add()
+            .local_tee(local::POINTER);
+        code.local_get(local::POINTER)
+            .i32_load8_u(at(offset_of!(InlineValues, capacity)));
+        code.i32_const(2).i32_shl().i32_add();
+        code.local_get(local::POINTER).i32_load8_u(size).i32_add();
+        code.word(offset - values)
+            .local_get(local::INDEX)
+            .i32_sub()
+            .i32_const(2)
+            .i32_shr_u();
+        code.i32_store8(at(values));
+        code.local_get(local::POINTER)
+            .local_get(local::POINTER)
+            .i32_load8_u(size);
+        code.i32_const(1).i32_add().i32_store8(size);
+        self.case();
     }
 }

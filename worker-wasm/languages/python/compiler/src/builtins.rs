@@ -6,10 +6,14 @@ use std::mem::offset_of;
 
 use crate::assembler::{Idioms, local};
 use crate::cpython::definitions::{
-    ABS, COS, EXP, LEN, LOG, MAX, MIN, RANDOM_FLOAT, SIN, SQRT, TANH,
+    ABS, CEIL, COS, EXP, FLOOR, INT_BIT_LENGTH, LEN, LOG, LOG2, MAX, MIN, RANDOM_BITS,
+    RANDOM_FLOAT, SIN, SQRT, TANH,
 };
 use crate::cpython::unexported::ERRNO;
-use crate::cpython::{BUILTIN_FUNCTION, BuiltinFunction, FLOAT, INT, Sized};
+use crate::cpython::{
+    BUILTIN_FUNCTION, BUILTIN_METHOD, BuiltinFunction, DICT, Descriptor, FLOAT, INT, LIST, STR,
+    Sized, TUPLE,
+};
 use crate::feedback::kind::{self, INTS, REALS};
 use crate::imports::Import;
 use crate::numbers::Operands;
@@ -23,6 +27,9 @@ impl Translator<'_> {
     pub(crate) fn call_builtin(&mut self) -> Option<()> {
         let (callee, count) = (self.it.site.callee as usize, self.it.argument);
         let ([last], first) = (self.state.operands(), self.state.end() - count);
+        if callee == INT_BIT_LENGTH {
+            return self.call_bit_length();
+        }
         (count > 0 && self.state.value(first - 1) == Value::Null).then_some(())?;
         match (callee, count) {
             (LEN, 1) => self.call_len(last),
@@ -30,9 +37,10 @@ impl Translator<'_> {
             (ABS, 1) if self.is_computed(last) || self.is_of(last, kind::FLOAT) => {
                 self.call_abs(last)
             }
-            (SQRT | COS | EXP | LOG | SIN | TANH, 1) if self.is_of(last, REALS) => {
+            (SQRT | COS | EXP | LOG | LOG2 | SIN | TANH, 1) if self.is_of(last, REALS) => {
                 self.call_on_real(last, callee)
             }
+            (FLOOR | CEIL, 1) if self.is_of(last, kind::FLOAT) => self.call_int(last),
             (MIN | MAX, 2..) => self.call_min_or_max(first, callee == MIN),
             (_, 1) if callee == INT.addr() && self.is_of(last, kind::FLOAT) => self.call_int(last),
             (_, 1) if callee == FLOAT.addr() && self.is_of(last, INTS) => self.call_float(last),
@@ -40,24 +48,86 @@ impl Translator<'_> {
         }
     }
 
-    /// Calls `random.Random.random`, as a bound function or as a method.
+    /// Calls `random` or `getrandbits` of `random.Random`, as a bound function or as a method.
     pub(crate) fn call_random(&mut self) -> Option<()> {
-        (self.it.site.callee as usize == RANDOM_FLOAT).then_some(())?;
-        let places = self.state.operands::<2>();
-        (!self.has_stored(places[0])).then_some(())?;
+        let ([last], count) = (self.state.operands(), self.it.argument);
+        let number = match (self.it.site.callee as usize, count) {
+            (RANDOM_FLOAT, 0) => Number::Float,
+            (RANDOM_BITS, 1) if self.is_of(last, INTS) && !self.it.site.often_leaves() => {
+                Number::Int
+            }
+            _ => return None,
+        };
+        let places = [last - count - 1, last - count];
         for place in places {
             self.ensure_object(place);
         }
         self.guarded(|it| {
             for place in places {
+                it.check_shared(place, 1);
+            }
+            let bits = (count > 0).then(|| it.check_number(last, Number::Int));
+            for place in places {
                 it.emit_reference(place);
             }
-            it.code.emit().call_import(Import::Random);
-            it.check_library_result();
+            let mut code = it.code.emit();
+            let Some(bits) = bits else {
+                code.call_import(Import::RANDOM);
+                it.check_library_result();
+                return it.case();
+            };
+            code.get(bits)
+                .call_import(Import::RANDOM_BITS)
+                .local_tee(local::INT);
+            code.i64_const(0).i64_lt_s();
+            it.fail_if();
+            it.case();
+        });
+        self.conclude_call(number);
+        Some(())
+    }
+
+    /// Replaces the call's operands with the number in `INT` or `FLOAT`.
+    fn conclude_call(&mut self, number: Number) {
+        self.code.emit().local_get(match number {
+            Number::Int => local::INT,
+            Number::Float => local::FLOAT,
+        });
+        self.replace(self.it.argument + 2, Value::Computed(number));
+    }
+
+    /// The method is shared, because the class `int` has it too.
+    fn call_bit_length(&mut self) -> Option<()> {
+        let [method, owner] = self.state.operands();
+        (self.it.argument == 0 && self.is_of(owner, INTS)).then_some(())?;
+        (self.state.value(owner) != Value::Null).then_some(())?;
+        self.ensure_object(method);
+        let value = self.guarded(|it| {
+            it.check_class(method, BUILTIN_METHOD.addr());
+            it.emit_object(method);
+            it.code
+                .emit()
+                .load(offset_of!(Descriptor, definition))
+                .word(INT_BIT_LENGTH)
+                .i32_ne();
+            it.fail_if();
+            it.check_number(owner, Number::Int)
         });
         self.case();
-        self.code.emit().local_get(local::FLOAT);
-        self.replace(2, Value::Computed(Number::Float));
+        let mut code = self.code.emit();
+        code.i64_const(i64::BITS.into())
+            .i64_const(0)
+            .get(value)
+            .i64_sub()
+            .get(value);
+        code.get(value)
+            .i64_const(0)
+            .i64_lt_s()
+            .select()
+            .i64_clz()
+            .i64_sub()
+            .local_set(local::INT);
+        self.conclude_call(Number::Int);
         Some(())
     }
 
@@ -79,19 +149,33 @@ impl Translator<'_> {
             it.fail_if();
             compute(it);
         });
-        self.code.emit().local_get(match number {
-            Number::Int => local::INT,
-            Number::Float => local::FLOAT,
-        });
-        self.replace(operands, Value::Computed(number));
+        self.conclude_call(number);
         Some(())
     }
 
     fn call_len(&mut self, argument: usize) -> Option<()> {
-        let class = self.class_at(argument, &[kind::LIST, kind::TUPLE, kind::STR])?;
+        let kinds = self.kinds_at(argument);
+        self.is_of(argument, kind::LIST | kind::TUPLE | kind::STR | kind::DICT)
+            .then_some(())?;
         self.ensure_object(argument);
         self.call_known(Number::Int, |it| {
-            it.check_class(argument, class);
+            let classes = [
+                (kind::LIST, LIST),
+                (kind::TUPLE, TUPLE),
+                (kind::STR, STR),
+                (kind::DICT, DICT),
+            ];
+            it.code.emit().i32_const(1);
+            for (_, class) in classes.into_iter().filter(|it| it.0 & kinds != 0) {
+                it.emit_object(argument);
+                it.code
+                    .emit()
+                    .load_class()
+                    .word(class.addr())
+                    .i32_ne()
+                    .i32_and();
+            }
+            it.fail_if();
             it.check_shared(argument, 1);
             it.case();
             it.emit_object(argument);
@@ -123,7 +207,7 @@ impl Translator<'_> {
             let mut code = it.code.emit();
             if definition != SQRT {
                 code.get(value).word(definition);
-                code.call_import(Import::RealFunction);
+                code.call_import(Import::REAL_FUNCTION);
                 it.check_library_result();
                 return it.case();
             }
@@ -170,6 +254,7 @@ impl Translator<'_> {
         })
     }
 
+    /// Calls `int`, `math.floor` or `math.ceil` with a float.
     fn call_int(&mut self, argument: usize) -> Option<()> {
         self.call_known(Number::Int, |it| {
             let value = it.check_number(argument, Number::Float);
@@ -179,7 +264,12 @@ impl Translator<'_> {
             it.fail_if();
             it.case();
             let mut code = it.code.emit();
-            code.get(value).i64_trunc_f64_s().local_set(local::INT);
+            match it.it.site.callee as usize {
+                FLOOR => code.get(value).f64_floor(),
+                CEIL => code.get(value).f64_ceil(),
+                _ => code.get(value),
+            };
+            code.i64_trunc_f64_s().local_set(local::INT);
         })
     }
 

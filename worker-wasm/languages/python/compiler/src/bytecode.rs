@@ -11,6 +11,9 @@ use crate::opcodes::*;
 /// may be due to new kinds or versions.
 const MAX_STRIKES: u8 = 2;
 
+/// The length of the loop with which `yield from` and `await` send.
+const SENDING_UNITS: usize = units::SEND + 3;
+
 /// Positions count code units from the start of the code.
 #[derive(Clone, Copy)]
 pub(crate) struct Instruction {
@@ -24,6 +27,8 @@ pub(crate) struct Instruction {
     pub(crate) family: u8,
     pub(crate) argument: usize,
     pub(crate) site: Site,
+    /// Whether this is a `yield` whose value may go to `sum`, and which ignores what it is sent.
+    feeds_sum: bool,
 }
 
 impl Instruction {
@@ -31,8 +36,17 @@ impl Instruction {
         self.site.runs > 0
     }
 
-    pub(crate) fn mostly_leaves(&self) -> bool {
-        self.site.mostly_leaves()
+    pub(crate) fn has_prefix(&self) -> bool {
+        self.argument > u8::MAX.into()
+    }
+
+    pub(crate) fn closes_loop(&self) -> bool {
+        self.family == JUMP_BACKWARD
+            || self.family == JUMP_BACKWARD_NO_INTERRUPT && self.argument == SENDING_UNITS
+    }
+
+    pub(crate) fn makes_generator(&self) -> bool {
+        self.site.makes_generator && !self.site.calls_directly && self.may_speculate()
     }
 
     pub(crate) fn may_speculate(&self) -> bool {
@@ -51,31 +65,40 @@ impl Instruction {
     /// Returns where the instruction continues if not at its end.
     pub(crate) fn target(&self) -> Option<usize> {
         match self.family {
-            JUMP_BACKWARD => Some(self.end - self.argument),
+            _ if self.closes_loop() => Some(self.end - self.argument),
             // An exhausted iterator skips `END_FOR`.
             FOR_ITER => Some(self.end + self.argument + 1),
-            JUMP_FORWARD | POP_JUMP_IF_FALSE..=POP_JUMP_IF_TRUE => Some(self.end + self.argument),
+            JUMP_FORWARD | SEND | POP_JUMP_IF_FALSE..=POP_JUMP_IF_TRUE => {
+                Some(self.end + self.argument)
+            }
             // Some calls include the instruction after them.
             CALL if self.start + usize::from(self.site.stride) == self.end + 1 => {
                 Some(self.end + 1)
             }
+            BINARY_OP if self.opcode == BINARY_OP_INPLACE_ADD_UNICODE => Some(self.end + 1),
+            // `RESUME` and `POP_TOP` follow.
+            YIELD_VALUE if self.feeds_sum => Some(self.end + 2),
             _ => None,
         }
     }
 }
 
 pub(crate) struct Bytecode {
-    code: usize,
-    pub(crate) feedback: usize,
+    pub(crate) code: usize,
+    feedback_address: usize,
+    pub(crate) feedback: Feedback,
     pub(crate) variable_count: usize,
     pub(crate) instructions: Vec<Instruction>,
 }
 
 impl Bytecode {
-    pub(crate) fn read(feedback: usize) -> Self {
-        let code = host::word(feedback + offset_of!(Feedback, code));
+    pub(crate) fn read(feedback_address: usize) -> Self {
+        // SAFETY: The host passes the address of a record's feedback.
+        let feedback: Feedback = unsafe { host::read(feedback_address) };
+        let code = feedback.code;
         let mut bytecode = Self {
             code,
+            feedback_address,
             feedback,
             variable_count: host::word(code + offset_of!(Code, variable_count)),
             instructions: Vec::new(),
@@ -105,6 +128,9 @@ impl Bytecode {
                     opcode,
                     family,
                     argument,
+                    feeds_sum: family == YIELD_VALUE
+                        && self.feedback.feeds_sum
+                        && host::word(self.address_of(position + 2)) as u8 == POP_TOP,
                     // SAFETY: The record has a site for each code unit.
                     site: unsafe { host::read(self.site_address(start)) },
                 };
@@ -118,7 +144,7 @@ impl Bytecode {
     }
 
     pub(crate) fn site_address(&self, position: usize) -> usize {
-        self.feedback + offset_of!(Feedback, sites) + position * size_of::<Site>()
+        self.feedback_address + offset_of!(Feedback, sites) + position * size_of::<Site>()
     }
 
     pub(crate) fn header(&self) -> Code {
@@ -126,8 +152,11 @@ impl Bytecode {
         unsafe { host::read(self.code) }
     }
 
-    pub(crate) fn required_gain(&self) -> i64 {
-        (host::word(self.feedback + offset_of!(Feedback, required_gain)) as i32).into()
+    /// Returns the observed calls and backward jumps, which count towards a pause.
+    pub(crate) fn observed_ticks(&self) -> u32 {
+        let ticks =
+            (self.instructions.iter()).filter(|it| matches!(it.family, RESUME | JUMP_BACKWARD));
+        ticks.map(|it| u32::from(it.site.runs)).sum()
     }
 
     /// Returns the index of the instruction that starts at `position`.
@@ -138,6 +167,17 @@ impl Bytecode {
 
     pub(crate) fn at(&self, position: usize) -> &Instruction {
         &self.instructions[self.index_of(position)]
+    }
+
+    /// Returns the instruction at `position`, unless that has never run or is the end of the code.
+    pub(crate) fn observed_at(&self, position: usize) -> Option<&Instruction> {
+        let index = (self.instructions).binary_search_by_key(&position, |it| it.start);
+        Some(&self.instructions[index.ok()?]).filter(|it| it.is_observed())
+    }
+
+    pub(crate) fn name(&self, index: usize) -> usize {
+        let names = host::word(self.code + offset_of!(Code, names));
+        host::word(names + offset_of!(Tuple, items) + index * size_of::<usize>())
     }
 
     /// Returns a constant's address. It lives as long as the code, and so as long as the compiled function.

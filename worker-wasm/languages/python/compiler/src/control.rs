@@ -57,7 +57,6 @@ impl Translator<'_> {
             self.it = self.bytecode.instructions[index];
             if self.flow.is_label[index] {
                 self.store_stack();
-                self.book_gain();
                 self.code.close(self.label_before(index));
                 let arriving = self.flow.arriving.remove(&index).unwrap_or_default();
                 self.state.merge(arriving);
@@ -108,7 +107,6 @@ impl Translator<'_> {
             return self.exit_to(position, exit::TO_UNKNOWN);
         }
         self.store_stack();
-        self.book_gain();
         let depth = self.bytecode.at(position).site.depth;
         assert_eq!(self.state.stack.len(), usize::from(depth));
         self.code.branch(label);

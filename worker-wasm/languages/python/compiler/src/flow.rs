@@ -3,9 +3,7 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use crate::bytecode::{Bytecode, Instruction};
-use crate::feedback::Site;
-use crate::opcodes::JUMP_BACKWARD;
+use crate::bytecode::Bytecode;
 use crate::state::State;
 
 /// Instructions are named by their indices here.
@@ -28,7 +26,7 @@ impl Flow {
             let target = it.target().map(|it| bytecode.index_of(it));
             if let Some(target) = target.filter(|it| all[*it].is_observed()) {
                 is_label[target] = true;
-                if it.family == JUMP_BACKWARD {
+                if it.closes_loop() {
                     loop_ends[target] = Some(index + 1);
                 }
             }
@@ -40,10 +38,10 @@ impl Flow {
         }
         let mut entries = Vec::new();
         for (index, it) in all.iter().enumerate() {
-            // An entry needs the whole stack in the frame, so there is none after an exit that compiled code avoids.
-            let is_arrival = it.site.is_arrival && stays.get(&it.start) != Some(&true);
+            // An entry needs the whole stack in the frame, so there is none after foreign code that compiled code avoids.
+            let is_arrival = it.site.needs_entry() && stays.get(&it.start) != Some(&true);
             let is_wanted = is_arrival || loop_ends[index].is_some();
-            if is_wanted && it.is_observed() && !it.mostly_leaves() {
+            if is_wanted && it.is_observed() {
                 entries.push(index);
                 is_label[index] = true;
             }
@@ -56,17 +54,10 @@ impl Flow {
         }
     }
 
-    /// Returns the address of each site at which the driver need not observe, and its `Site::entry`.
+    /// Returns the address of each site that has an entry, and its number.
     pub(crate) fn entries(&self, bytecode: &Bytecode) -> impl Iterator<Item = (usize, u16)> {
-        let all = &bytecode.instructions;
-        let entered = self.entries.iter().map(|it| &all[*it]).zip(1..);
-        let marked = |it: &Instruction| match it.site.switches_frames {
-            true => Site::STEP,
-            false => Site::LEAVE,
-        };
-        let left = all.iter().filter(|it| it.mostly_leaves());
-        let sites = entered.chain(left.map(move |it| (it, marked(it))));
-        sites.map(|(it, entry)| (bytecode.site_address(it.start), entry))
+        let address = |index: &usize| bytecode.site_address(bytecode.instructions[*index].start);
+        self.entries.iter().map(address).zip(1..)
     }
 
     /// Returns the labels of a region that are not within one of its loops.

@@ -9,6 +9,8 @@ unsafe extern "C" {
     safe fn read_word(address: usize) -> u32;
     #[link_name = "compiled_find_callee"]
     pub(crate) safe fn find_callee(version: u32) -> usize;
+    #[link_name = "compiled_set_gain"]
+    pub(crate) safe fn set_gain(feedback: usize, gain: u32);
     #[link_name = "compiled_set_entry"]
     pub(crate) safe fn set_entry(site: usize, entry: u32);
 }

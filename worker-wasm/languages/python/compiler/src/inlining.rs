@@ -8,7 +8,7 @@ use std::mem::offset_of;
 use crate::assembler::{Idioms, at, local};
 use crate::bytecode::Bytecode;
 use crate::cpython::{Code, FUNCTION, Function, Monitoring, Thread, Tuple};
-use crate::feedback::{Gain, MAX_FRAME_WORDS};
+use crate::feedback::MAX_FRAME_WORDS;
 use crate::host;
 use crate::opcodes::*;
 use crate::state::Value;
@@ -28,7 +28,7 @@ impl Translator<'_> {
             .then_some(())?;
         (variables + code.frame_words <= MAX_FRAME_WORDS).then_some(())?;
 
-        let before = (self.state.clone(), self.code.mark(), self.estimate);
+        let before = (self.state.clone(), self.code.mark());
         self.check_callee(function, code.version);
         self.inlined = Some(Inlined {
             call,
@@ -46,14 +46,13 @@ impl Translator<'_> {
         let outcome = self.translate_body(&callee);
         (self.it, self.inlined) = (call, None);
         if outcome.is_none() {
-            (self.state, _, self.estimate) = before;
+            self.state = before.0;
             self.code.rewind(before.1);
             return None;
         }
         self.case();
         self.exchange(function, self.state.end() - 1);
         self.state.truncate(function + 1);
-        self.count(Gain::Inlining);
         Some(())
     }
 
@@ -92,6 +91,7 @@ impl Translator<'_> {
         let variables = self.inlined?.variables;
         for &it in &callee.instructions {
             self.it = it;
+            self.stored_numbers.clear();
             if it.is_observed() {
                 assert_eq!(
                     self.state.end(),
@@ -106,15 +106,11 @@ impl Translator<'_> {
                 );
                 return is_portable.then_some(());
             }
-            let gain = match self.translate_inlined_move(callee, variables) {
-                Some(()) => Gain::Move,
-                None if it.is_observed() && it.may_speculate() => {
-                    self.speculate_purely().map(|()| Gain::Operation)?
-                }
-                None => return None,
-            };
+            if self.translate_inlined_move(callee, variables).is_none() {
+                (it.is_observed() && it.may_speculate()).then_some(())?;
+                self.speculate_purely()?;
+            }
             self.inlined.filter(|it| !it.has_stored)?;
-            self.count(gain);
         }
         None
     }

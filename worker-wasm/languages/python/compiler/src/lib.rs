@@ -13,10 +13,13 @@ mod bytecode;
 mod containers;
 mod control;
 mod flow;
+mod frames;
 mod host;
 mod imports;
 mod inlining;
+mod loops;
 mod module;
+mod names;
 mod numbers;
 mod sequences;
 mod stack;
@@ -47,10 +50,15 @@ extern "C" fn translate(feedback: usize, is_probed: bool) {
     while translator.has_learnt {
         translator = Translator::run(&bytecode, translator.lessons, is_probed);
     }
-    if translator.estimate >= bytecode.required_gain() {
+    let total = translator.gain.max(0).cast_unsigned();
+    // Only the paths without code have been observed since an earlier compilation, however rare they are.
+    let gain =
+        (total.div_ceil(bytecode.observed_ticks().max(1))).max(bytecode.feedback.gain.into());
+    if bytecode.feedback.is_forced || gain > 0 {
+        host::set_gain(feedback, gain);
         for (site, entry) in translator.flow.entries(&bytecode) {
             host::set_entry(site, entry.into());
         }
-        host::install(&module::encode(&translator.code, is_probed));
+        host::install(&module::encode(&translator.code));
     }
 }

@@ -4,20 +4,41 @@
 use wasm_encoder::ValType::I32;
 use wasm_encoder::{
     BranchHint, BranchHints, CodeSection, EntityType, ExportKind, ExportSection, Function,
-    FunctionSection, GlobalType, ImportSection, MemoryType, Module, TypeSection,
+    FunctionSection, GlobalType, ImportSection, MemoryType, Module, RefType, TableType,
+    TypeSection,
 };
 
-use crate::assembler::{Assembler, PARAMETERS};
-use crate::imports::IMPORTS;
+use crate::assembler::{Assembler, PARAMETERS, local};
+use crate::feedback::Room;
+use crate::imports::Import;
 
-pub(crate) fn encode(body: &Assembler, is_probed: bool) -> Vec<u8> {
+/// The index of the type of compiled functions.
+pub(crate) const COMPILED: u32 = 0;
+
+pub(crate) fn encode(body: &Assembler) -> Vec<u8> {
     let (mut types, mut imports) = (TypeSection::new(), ImportSection::new());
-    let runtime = IMPORTS.into_iter().map(|it| ("python", it));
-    let probe = is_probed.then_some(("tests", ("probe", &[I32][..], I32)));
-    for (from, (name, parameters, result)) in runtime.chain(probe) {
-        imports.import(from, name, EntityType::Function(types.len()));
-        types.ty().function(parameters.iter().copied(), [result]);
+    types.ty().function([I32; PARAMETERS], [I32]);
+    for import in Import::take_used() {
+        let from = if import == Import::PROBE {
+            "tests"
+        } else {
+            "python"
+        };
+        let name = format!("compiled_{}", import.name);
+        imports.import(from, &name, EntityType::Function(types.len()));
+        types
+            .ty()
+            .function(import.parameters.iter().copied(), [import.result]);
     }
+    let index = imports.len();
+    let table = TableType {
+        element_type: RefType::FUNCREF,
+        table64: false,
+        minimum: 0,
+        maximum: None,
+        shared: false,
+    };
+    imports.import("python", "compiled_functions", table);
     let memory = MemoryType {
         minimum: 0,
         maximum: None,
@@ -33,10 +54,12 @@ pub(crate) fn encode(body: &Assembler, is_probed: bool) -> Vec<u8> {
     imports.import("python", "memory", memory);
     imports.import("python", "pause_countdown", countdown);
 
-    // Each function has the type with its own index.
-    let index = types.len();
-    types.ty().function([I32; PARAMETERS], [I32]);
     let mut function = Function::new_with_locals_types(body.locals.iter().copied());
+    let mut start = function.instructions();
+    start
+        .local_get(local::ROOM)
+        .i32_const(Room::change(body.stack_bytes()));
+    start.i32_add().local_set(local::ROOM);
     let code_offset = function.byte_len() as u32;
     function.raw(body.bytes.iter().copied());
     let mut hints = BranchHints::new();
@@ -50,7 +73,7 @@ pub(crate) fn encode(body: &Assembler, is_probed: bool) -> Vec<u8> {
     module
         .section(&types)
         .section(&imports)
-        .section(FunctionSection::new().function(index))
+        .section(FunctionSection::new().function(COMPILED))
         .section(ExportSection::new().export("run", ExportKind::Func, index))
         .section(&hints)
         .section(CodeSection::new().function(&function));

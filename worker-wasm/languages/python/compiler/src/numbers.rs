@@ -5,7 +5,7 @@ use std::mem::offset_of;
 use wasm_encoder::{InstructionSink, ValType};
 
 use crate::assembler::{Idioms, Label, at, local};
-use crate::cpython::{FLOAT, Float, INT, Int, Object};
+use crate::cpython::{FLOAT, Float, FreeList, INT, Int, Interpreter, Object, RUNTIME, Runtime};
 use crate::feedback::kind::{self, INTS};
 use crate::host;
 use crate::imports::Import;
@@ -88,9 +88,34 @@ impl Translator<'_> {
     /// Pushes a new reference to the number in `local`.
     pub(crate) fn emit_box(&mut self, local: u32, number: Number) {
         self.code.emit().local_get(local).call_import(match number {
-            Number::Int => Import::NewInt,
-            Number::Float => Import::NewFloat,
+            Number::Int => Import::NEW_INT,
+            Number::Float => Import::NEW_FLOAT,
         });
+    }
+
+    /// Adds the number in `REFERENCE` to its free list. The fast loop shortens that at the next pause.
+    pub(crate) fn recycle(&mut self, number: Number) {
+        const FIRST: usize = offset_of!(FreeList, first);
+        const LENGTH: usize = offset_of!(FreeList, length);
+        let list = RUNTIME.addr()
+            + offset_of!(Runtime, interpreter)
+            + match number {
+                Number::Int => offset_of!(Interpreter, free_ints),
+                Number::Float => offset_of!(Interpreter, free_floats),
+            };
+        self.case();
+        let mut code = self.code.emit();
+        code.local_get(local::REFERENCE)
+            .word(list)
+            .load(FIRST)
+            .store(0);
+        code.word(list).local_get(local::REFERENCE).store(FIRST);
+        code.word(list)
+            .word(list)
+            .load(LENGTH)
+            .i32_const(1)
+            .i32_add()
+            .store(LENGTH);
     }
 
     /// Guards that an operand for which `is_of` holds is this kind of number. `Value::Bool` counts as an integer.
@@ -113,6 +138,7 @@ impl Translator<'_> {
             } else if value != Value::Computed(number) {
                 self.emit_object(place);
                 self.unbox(place, number, local);
+                self.stored_numbers.push((place, number));
             }
             return Operand::Local(local);
         };
@@ -147,7 +173,7 @@ impl Translator<'_> {
         const TAG: usize = offset_of!(Int, tag);
         if number == Number::Int && !self.is_of(place, kind::COMPACT_INT | kind::FLOAT) {
             let mut code = self.code.emit();
-            code.call_import(Import::ReadInt).local_tee(to);
+            code.call_import(Import::READ_INT).local_tee(to);
             code.i64_const(i64::MIN).i64_eq();
             self.fail_if();
             return self.case();
@@ -198,6 +224,7 @@ impl Translator<'_> {
         self.case();
         self.code.close(Label::Unnamed);
         self.state = before;
+        self.stored_numbers.retain(|it| it.0 != place);
         Operand::Local(to)
     }
 

@@ -1,21 +1,17 @@
-//! Items of lists and tuples, and the steps of loops.
+//! Items of lists, tuples and ASCII strings.
 
 use std::mem::offset_of;
 
-use crate::assembler::{Idioms, local};
-use crate::cpython::{
-    LIST, LIST_ITERATOR, List, RANGE_ITERATOR, RangeIterator, SequenceIterator, Sized, TUPLE,
-    TUPLE_ITERATOR, Tuple,
-};
+use crate::assembler::{Idioms, at, local};
+use crate::cpython::{Character, LIST, List, RUNTIME, Runtime, STR, Sized, Str, Tuple};
 use crate::feedback::kind::{self, INTS, REALS};
-use crate::feedback::{Gain, exit};
 use crate::imports::Import;
 use crate::numbers::Operands;
 use crate::state::{Number, Value};
 use crate::translator::Translator;
 
-const LENGTH: usize = offset_of!(Sized, length);
-const ITEM_BYTES: usize = 4;
+pub(crate) const LENGTH: usize = offset_of!(Sized, length);
+pub(crate) const ITEM_BYTES: usize = 4;
 /// More items are unpacked by the fast loop, since each would need a local.
 const MAX_UNPACKED: usize = 8;
 
@@ -37,7 +33,25 @@ impl Translator<'_> {
         code.i32_mul().i32_add();
     }
 
-    /// Guards that a sequence has an item at an index, which may count from the end. Pushes that item's address.
+    /// Turns the sequence on WebAssembly's stack into its item at `INDEX`. A string must have only ASCII characters.
+    pub(crate) fn emit_item(&mut self, class: usize) {
+        if class != STR.addr() {
+            self.emit_slot(class);
+            self.code.emit().load(0);
+            return;
+        }
+        let characters = RUNTIME.addr() + offset_of!(Runtime, characters);
+        let mut code = self.code.emit();
+        code.local_get(local::INDEX)
+            .i32_add()
+            .i32_load8_u(at(offset_of!(Str, ascii)));
+        code.word(size_of::<Character>())
+            .i32_mul()
+            .word(characters)
+            .i32_add();
+    }
+
+    /// Guards that a sequence has an item at an index, which may count from the end. Pushes the sequence, and sets `INDEX`.
     fn check_item(&mut self, sequence: usize, class: usize, index: usize) {
         self.check_class(sequence, class);
         self.check_shared(sequence, 1);
@@ -53,17 +67,30 @@ impl Translator<'_> {
         let mut code = self.code.emit();
         code.local_get(local::INT).i32_wrap_i64();
         code.local_set(local::INDEX).local_get(local::POINTER);
-        self.emit_slot(class);
     }
 
     pub(crate) fn load_item(&mut self) -> Option<()> {
         let [sequence, index] = self.state.operands();
-        let class = self.class_at(sequence, &[kind::LIST, kind::TUPLE])?;
+        let class = self.class_at(sequence, &[kind::LIST, kind::TUPLE, kind::STR])?;
+        (class != STR.addr() || !self.it.site.often_leaves()).then_some(())?;
         self.is_of(index, INTS).then_some(())?;
         self.ensure_object(sequence);
         self.guarded(|it| {
+            if class == STR.addr() {
+                it.check_class(sequence, class);
+                it.emit_object(sequence);
+                let (mut code, ascii) = (it.code.emit(), Str::COMPACT_ASCII as usize);
+                code.load(offset_of!(Str, state))
+                    .word(ascii)
+                    .i32_and()
+                    .word(ascii)
+                    .i32_ne();
+                it.fail_if();
+                it.case();
+            }
             it.check_item(sequence, class, index);
-            it.code.emit().load(0).local_set(local::POINTER);
+            it.emit_item(class);
+            it.code.emit().local_set(local::POINTER);
         });
         self.case();
         self.code.emit().local_get(local::POINTER);
@@ -79,6 +106,7 @@ impl Translator<'_> {
         self.ensure_object(list);
         self.guarded(|it| {
             it.check_item(list, class, index);
+            it.emit_slot(class);
             it.replace_or_fail(value);
         });
         self.case();
@@ -87,9 +115,10 @@ impl Translator<'_> {
         Some(())
     }
 
-    /// Prepares `replace_or_fail`. That frees no container, and what a value replaces is mostly of its own kind.
+    /// Prepares `replace_or_fail`. That frees no container, and a new container mostly replaces one that was new.
     pub(crate) fn prepare_replacement(&mut self, value: usize) -> Option<()> {
-        (self.is_of(value, REALS | kind::BOOL | kind::STR | kind::TEMPORARY)).then_some(())?;
+        let is_leaf = self.is_of(value, REALS | kind::BOOL | kind::STR | kind::TEMPORARY);
+        (is_leaf || !self.is_temporary(value) && self.it.site.strikes == 0).then_some(())?;
         for place in self.state.variables.len()..value {
             if self.state.value(place) == Value::Peeked {
                 self.store(place);
@@ -108,13 +137,13 @@ impl Translator<'_> {
                 let local = self.code.local_of(value, number.value_type());
                 self.code.emit().local_get(local);
                 match number {
-                    Number::Int => Import::StoreInt,
-                    Number::Float => Import::StoreFloat,
+                    Number::Int => Import::STORE_INT,
+                    Number::Float => Import::STORE_FLOAT,
                 }
             }
             _ => {
                 self.emit_reference(value);
-                Import::Store
+                Import::STORE
             }
         };
         self.code.emit().call_import(function).i32_eqz();
@@ -144,88 +173,5 @@ impl Translator<'_> {
             self.push_local(Value::Peeked);
         }
         Some(())
-    }
-
-    pub(crate) fn next_item(&mut self) -> Option<()> {
-        let [top] = self.state.operands();
-        let (iterator, sequence) = match self.kinds_at(top) {
-            kinds if kinds & !kind::TEMPORARY == kind::KEEPING_ITERATOR => {
-                return self.next_kept_item();
-            }
-            kind::RANGE_ITERATOR => (RANGE_ITERATOR, None),
-            kind::LIST_ITERATOR => (LIST_ITERATOR, Some(LIST)),
-            kind::TUPLE_ITERATOR => (TUPLE_ITERATOR, Some(TUPLE)),
-            _ => return None,
-        };
-        self.store_stack();
-        self.guarded(|it| it.check_class(top, iterator.addr()));
-        self.emit_object(top);
-        self.code.emit().local_set(local::POINTER);
-        match sequence {
-            Some(class) => self.next_of_sequence(class.addr()),
-            None => self.next_of_range(),
-        }
-        Some(())
-    }
-
-    /// The item is mostly a tuple that is unpacked at once, and so never needs a reference of its own.
-    fn next_kept_item(&mut self) -> Option<()> {
-        (!self.it.mostly_leaves()).then_some(())?;
-        let [top] = self.state.operands();
-        self.store_stack();
-        self.emit_object(top);
-        let mut code = self.code.emit();
-        code.call_import(Import::NextItem)
-            .local_tee(local::POINTER)
-            .i32_eqz();
-        // Each loop ends in this way, so it is no failure.
-        self.divert_if(|it| it.exit(exit::TO_STEP));
-        self.count(Gain::Call);
-        self.case();
-        self.code.emit().local_get(local::POINTER);
-        self.push_local(Value::Peeked);
-        Some(())
-    }
-
-    fn next_of_range(&mut self) {
-        const NEXT: usize = offset_of!(RangeIterator, next);
-        const REMAINING: usize = offset_of!(RangeIterator, remaining);
-        let mut code = self.code.emit();
-        code.local_get(local::POINTER).load(REMAINING);
-        code.i32_const(0).i32_le_s();
-        self.divert_if(Self::jump_to_target);
-        self.case();
-        let mut code = self.code.emit();
-        code.add_to(local::POINTER, REMAINING, -1);
-        code.local_get(local::POINTER).local_get(local::POINTER);
-        code.load(NEXT).local_tee(local::INDEX);
-        code.local_get(local::POINTER)
-            .load(offset_of!(RangeIterator, step));
-        code.i32_add().store(NEXT);
-        code.local_get(local::INDEX).i64_extend_i32_s();
-        self.push_local(Value::Computed(Number::Int));
-    }
-
-    fn next_of_sequence(&mut self, class: usize) {
-        const POSITION: usize = offset_of!(SequenceIterator, index);
-        const SEQUENCE: usize = offset_of!(SequenceIterator, sequence);
-        let mut code = self.code.emit();
-        code.local_get(local::POINTER).load(POSITION);
-        code.local_tee(local::INDEX).local_get(local::POINTER);
-        code.load(SEQUENCE).load(LENGTH).i32_ge_u();
-        // The iterator releases its sequence at the end. If it has done so, that length has meant nothing.
-        code.local_get(local::POINTER).load(SEQUENCE).i32_eqz();
-        code.i32_or();
-        self.divert_if(|it| {
-            it.call_step();
-            it.follow_step_to_target();
-        });
-        self.case();
-        let mut code = self.code.emit();
-        code.add_to(local::POINTER, POSITION, 1);
-        code.local_get(local::POINTER).load(SEQUENCE);
-        self.emit_slot(class);
-        self.code.emit().load(0);
-        self.push_local(Value::Peeked);
     }
 }

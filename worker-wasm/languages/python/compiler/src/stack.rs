@@ -139,7 +139,7 @@ impl Translator<'_> {
         }
     }
 
-    fn emit_new_reference(&mut self, place: usize) {
+    pub(crate) fn emit_new_reference(&mut self, place: usize) {
         self.emit_object(place);
         let mut code = self.code.emit();
         code.local_tee(local::REFERENCE).load_count();
@@ -183,7 +183,7 @@ impl Translator<'_> {
     }
 
     /// Emits `body` for the case that the `StackRef` on WebAssembly's stack, and then in `REFERENCE`, is counted.
-    fn if_counted(&mut self, body: impl FnOnce(&mut Self)) {
+    pub(crate) fn if_counted(&mut self, body: impl FnOnce(&mut Self)) {
         self.code.emit().local_tee(local::REFERENCE).is_counted();
         self.code.open_if();
         body(self);
@@ -192,16 +192,25 @@ impl Translator<'_> {
 
     /// Gives up the reference in a slot of the frame. `conclude` takes whether the object, if it had to, could be freed.
     fn release(&mut self, place: usize, conclude: impl FnOnce(&mut Self)) {
+        self.release_with(place, |it| {
+            it.code
+                .emit()
+                .local_get(local::REFERENCE)
+                .call_import(Import::FREE);
+            conclude(it);
+        });
+    }
+
+    /// `free` takes the object in `REFERENCE`, if this is its last reference.
+    fn release_with(&mut self, place: usize, free: impl FnOnce(&mut Self)) {
         self.code.emit().load_place(place);
         self.if_counted(|it| {
             let mut code = it.code.emit();
             code.local_get(local::REFERENCE).load_count();
             code.i32_const(1).i32_ne();
             it.code.open_if();
-            let mut code = it.code.emit();
-            code.add_to(local::REFERENCE, COUNT, -1).else_();
-            code.local_get(local::REFERENCE).call_import(Import::Free);
-            conclude(it);
+            it.code.emit().add_to(local::REFERENCE, COUNT, -1).else_();
+            free(it);
             it.code.close(Label::Unnamed);
         });
     }
@@ -215,14 +224,26 @@ impl Translator<'_> {
         });
     }
 
+    /// Releases a variable that may be unboxed, and empties it.
+    pub(crate) fn clear_or_fail(&mut self, index: usize) {
+        self.release_or_fail(index);
+        let mut code = self.code.emit();
+        code.local_get(local::FRAME)
+            .word(NULL)
+            .store(offset_of_place(index));
+    }
+
     /// Removes operands, each of which is a number or has passed `check_shared`.
     pub(crate) fn discard(&mut self, count: usize) {
         for _ in 0..count {
             let [place] = self.state.operands();
-            if self.state.stack.pop() == Some(Value::Stored) {
-                self.release(place, |it| {
-                    it.code.emit().drop();
-                });
+            let number = self.stored_numbers.iter().find(|it| it.0 == place);
+            match (self.state.stack.pop(), number) {
+                (Some(Value::Stored), Some(&(_, number))) => {
+                    self.release_with(place, |it| it.recycle(number))
+                }
+                (Some(Value::Stored), None) => self.release(place, |it| _ = it.code.emit().drop()),
+                _ => {}
             }
         }
     }

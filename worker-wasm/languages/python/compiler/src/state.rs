@@ -50,7 +50,7 @@ pub(crate) enum Value {
     Bool,
 }
 
-/// What is known about a variable. No foreign code runs in compiled code, so only an assignment outdates it.
+/// What is known about a variable. Only an assignment or foreign code outdates it.
 #[derive(Clone, Copy, Default, PartialEq)]
 pub(crate) struct Facts {
     /// The number that the variable's local has, whether or not the frame has its object.
@@ -87,8 +87,6 @@ pub(crate) struct State {
     pub(crate) is_reachable: bool,
     pub(crate) variables: Vec<Facts>,
     pub(crate) stack: Vec<Value>,
-    /// The `Gain` of the forms since the last label.
-    pub(crate) unbooked_gain: i32,
 }
 
 impl State {
@@ -98,7 +96,6 @@ impl State {
             is_reachable: true,
             variables,
             stack: vec![Value::Stored; depth],
-            unbooked_gain: 0,
         }
     }
 
@@ -112,6 +109,11 @@ impl State {
                 facts.merge(other);
             }
         }
+    }
+
+    /// Foreign code can change variables through `f_locals`, and any class or dictionary.
+    pub(crate) fn forget(&mut self) {
+        self.variables.fill(Facts::of_object());
     }
 
     /// Returns the place after the top of the stack.

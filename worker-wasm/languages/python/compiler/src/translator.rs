@@ -1,25 +1,51 @@
-//! One pass over the bytecode: the choice of each instruction's form, guards, exits, and the estimate of the gain.
+//! One pass over the bytecode: the choice of each instruction's form, guards and exits.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::mem::{offset_of, replace, take};
+use std::mem::{offset_of, replace};
 use std::panic::Location;
 
 use crate::assembler::{Assembler, Idioms, Label, local};
 use crate::bytecode::{Bytecode, Instruction};
-use crate::cpython::Frame;
-use crate::feedback::{Feedback, Gain, exit};
+use crate::cpython::{Frame, Interpreter, RUNTIME, Runtime};
+use crate::feedback::exit;
 use crate::flow::Flow;
 use crate::host;
 use crate::imports::Import;
 use crate::opcodes::*;
 use crate::state::{Number, State, Value};
 
+/// The kinds of code for an instruction.
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) enum Form {
+    Inline,
+    Step,
+    /// It runs C code, or calls or leaves a frame directly.
+    Direct,
+    /// The runtime enters or leaves a frame for it.
+    Switch,
+    /// It leaves the instruction to CPython.
+    Exit,
+}
+
+impl Form {
+    /// Returns the time that it saves, in average instructions of the fast loop.
+    fn gain(self) -> i32 {
+        match self {
+            Self::Inline => 1,
+            Self::Direct => 0,
+            Self::Step => -2,
+            Self::Switch => -4,
+            Self::Exit => -16,
+        }
+    }
+}
+
 /// The facts that a pass needs from its start, but that only a pass can find.
 #[derive(Default)]
 pub(crate) struct Lessons {
     /// Each variable that can be unboxed, with the marker that it then has.
     pub(crate) unboxed: BTreeSet<(usize, usize)>,
-    /// For the end of an instruction that has mostly left the fast loop, whether its form stays in compiled code. It is
+    /// For the end of an instruction that has often left the fast loop, whether its form is pure. It is
     /// absent until a pass has found such a form, and false for good once a later one has not.
     stays: BTreeMap<usize, bool>,
 }
@@ -47,8 +73,12 @@ pub(crate) struct Translator<'a> {
     pub(crate) lessons: Lessons,
     /// Whether this pass has changed `lessons`, so that its code is incomplete.
     pub(crate) has_learnt: bool,
-    /// The `Gain` that the observed runs would have had.
-    pub(crate) estimate: i64,
+    /// The `Form::gain` that the observed runs would have had.
+    pub(crate) gain: i32,
+    /// The end of the last instruction that the form of an earlier one has included.
+    pub(crate) fused_until: usize,
+    /// The operands of the current instruction that have objects, and that it has found to be numbers.
+    pub(crate) stored_numbers: Vec<(usize, Number)>,
     is_probed: bool,
     has_guards: bool,
 }
@@ -64,37 +94,49 @@ impl<'a> Translator<'a> {
             inlined: None,
             lessons,
             has_learnt: false,
-            estimate: 0,
+            gain: 0,
+            stored_numbers: Vec::new(),
+            fused_until: 0,
             is_probed,
             has_guards: false,
         };
+        Import::take_used();
+        translator.enter_directly();
+        translator.code.open(Label::Return);
         translator.code.open(Label::Exit);
         translator.translate_region(0..bytecode.instructions.len());
         assert!(!translator.state.is_reachable);
         translator.code.close(Label::Exit);
         translator.complete_variables();
-        translator.report_gain();
-        translator.code.emit().local_get(local::EXIT).end();
+        translator.code.emit().local_get(local::EXIT).return_();
+        translator.code.close(Label::Return);
+        translator.leave_frame();
+        translator.code.emit().end();
         translator
     }
 
     pub(crate) fn translate_instruction(&mut self) {
         // The interpreter may skip these, so that they seem never to have run.
-        if matches!(self.it.opcode, NOP | NOT_TAKEN) {
+        if matches!(self.it.opcode, NOP | NOT_TAKEN) || self.it.start < self.fused_until {
             return;
         }
         if !self.it.is_observed() {
             return self.exit(exit::TO_UNKNOWN);
         }
         assert_eq!(self.state.stack.len(), usize::from(self.it.site.depth));
-        let gain = match self.translate_move() {
-            Some(()) => Gain::Move,
-            None if self.it.may_speculate() && self.speculate().is_some() => Gain::Operation,
-            None => self.translate_generally(),
+        self.stored_numbers.clear();
+        let site = self.it.site;
+        let is_pure = !(site.finalises && site.often_leaves())
+            && (self.translate_move())
+                .or_else(|| self.it.may_speculate().then(|| self.speculate())?)
+                .is_some();
+        let form = match is_pure {
+            true => Form::Inline,
+            false => self.translate_generally(),
         };
-        self.count(gain);
-        if self.it.mostly_leaves() {
-            let stays = !matches!(gain, Gain::Exit);
+        self.gain += i32::from(site.runs) * form.gain();
+        if site.often_leaves() {
+            let stays = matches!(form, Form::Inline | Form::Step) && self.it.may_speculate();
             if let (None, true) | (Some(true), false) =
                 (self.lessons.stays.get(&self.it.end), stays)
             {
@@ -109,42 +151,28 @@ impl<'a> Translator<'a> {
         self.inlined.map_or(self.it, |it| it.call)
     }
 
-    /// Adds a form to the estimate, and to the gain of the path that continues after it.
-    pub(crate) fn count(&mut self, gain: Gain) {
-        let runs = self.outer_instruction().site.runs;
-        self.estimate += i64::from(runs) * gain as i64;
-        self.state.unbooked_gain += gain as i32 * i32::from(self.state.is_reachable);
-    }
-
-    /// Adds the gain of the current path to the function's local, before that path joins another.
-    pub(crate) fn book_gain(&mut self) {
-        let gain = take(&mut self.state.unbooked_gain);
-        if gain != 0 {
-            let mut code = self.code.emit();
-            code.local_get(local::GAIN).i32_const(gain).i32_add();
-            code.local_set(local::GAIN);
-        }
-    }
-
-    /// Adds the function's local to its balance, before it returns.
-    pub(crate) fn report_gain(&mut self) {
-        const BALANCE: usize = offset_of!(Feedback, balance);
-        let (feedback, mut code) = (self.bytecode.feedback, self.code.emit());
-        code.word(feedback).word(feedback).load(BALANCE);
-        code.local_get(local::GAIN).i32_add().store(BALANCE);
-    }
-
     /// The instructions that have one form. They include all that use variables, which a step could find unboxed.
     fn translate_move(&mut self) -> Option<()> {
         let argument = self.it.argument;
         let (first, second) = (argument >> 4, argument & 15);
         match self.it.family {
+            // Each entry has looked for events, and so has each call-out since.
+            RESUME => {}
             PUSH_NULL => self.push(Value::Null),
-            POP_TOP | POP_ITER => self.pop_top(),
+            POP_TOP | POP_ITER | END_FOR => self.pop_top(),
             COPY => self.copy(),
             SWAP => self.swap(),
             LOAD_SMALL_INT => self.load_small_int(),
             LOAD_CONST => self.push(Value::Constant(self.bytecode.constant(argument))),
+            LOAD_COMMON_CONSTANT => {
+                let offset =
+                    offset_of!(Runtime, interpreter) + offset_of!(Interpreter, common_constants);
+                let address = RUNTIME.addr() + offset + argument * size_of::<usize>();
+                self.push(Value::Constant(host::word(address)));
+            }
+            MAKE_CELL => self.make_cell(),
+            COPY_FREE_VARS => self.copy_free_variables(),
+            SET_FUNCTION_ATTRIBUTE => self.set_closure()?,
             LOAD_FAST => self.load_variables(&[argument], false),
             LOAD_FAST_BORROW => self.load_variables(&[argument], true),
             LOAD_FAST_LOAD_FAST => self.load_variables(&[first, second], false),
@@ -165,6 +193,7 @@ impl<'a> Translator<'a> {
             POP_JUMP_IF_NOT_NONE => self.jump_if_none(false),
             JUMP_FORWARD => self.jump_to_target(),
             JUMP_BACKWARD => self.jump_backward(),
+            JUMP_BACKWARD_NO_INTERRUPT if self.it.closes_loop() => self.jump_to_target(),
             _ => return None,
         }
         Some(())
@@ -175,11 +204,15 @@ impl<'a> Translator<'a> {
         match self.it.family {
             STORE_SUBSCR => self.store_item(),
             STORE_ATTR => self.store_attribute(),
+            STORE_DEREF => self.store_in_cell(),
+            LOAD_NAME => self.load_name(),
+            STORE_NAME | STORE_GLOBAL => self.store_name(),
             FOR_ITER => self.next_item(),
             LIST_APPEND => self.append_to_comprehension(),
             CALL if self.it.opcode == CALL_LIST_APPEND => self.call_append(),
             CALL if self.it.site.switches_frames => self.inline_call(),
-            CALL if self.it.argument == 0 => self.call_random(),
+            CALL if self.it.site.is_polymorphic => None,
+            CALL => self.call_random().or_else(|| self.call_builtin()),
             _ => self.speculate_purely(),
         }
     }
@@ -213,7 +246,7 @@ impl<'a> Translator<'a> {
         self.code.open(Label::Failure);
         self.has_guards = self.is_probed;
         if self.is_probed {
-            self.code.emit().word(0).call_import(Import::Probe);
+            self.code.emit().word(0).call_import(Import::PROBE);
             self.code.branch_rarely_if(Label::Failure);
         }
         let result = checks(self);
@@ -247,7 +280,7 @@ impl<'a> Translator<'a> {
     pub(crate) fn case(&mut self) {
         if self.is_probed {
             let (number, mut code) = (host::identify(Location::caller()), self.code.emit());
-            code.i32_const(number).call_import(Import::Probe).drop();
+            code.i32_const(number).call_import(Import::PROBE).drop();
         }
     }
 
@@ -268,15 +301,17 @@ impl<'a> Translator<'a> {
     /// Completes the frame's stack, and sets the function's result.
     pub(crate) fn prepare_exit(&mut self, position: usize, reason: usize) {
         self.store_stack();
-        if reason != exit::FAILED_GUARD {
-            self.book_gain();
-        }
+        self.store_stack_end();
+        let mut code = self.code.emit();
+        code.word(position << exit::BITS | reason)
+            .local_set(local::EXIT);
+    }
+
+    pub(crate) fn store_stack_end(&mut self) {
         let mut code = self.code.emit();
         code.local_get(local::FRAME)
             .address_of_place(self.state.end());
         code.store(offset_of!(Frame, stack_end));
-        code.word(position << exit::BITS | reason)
-            .local_set(local::EXIT);
     }
 
     /// The epilogue, which all exits share. It goes by the markers in the frame.

@@ -49,6 +49,16 @@ impl Translator<'_> {
         self.unbind(index);
     }
 
+    /// A step does the work, and must find the variable's object.
+    pub(crate) fn make_cell(&mut self) {
+        let index = self.it.argument;
+        self.store_stack();
+        self.box_variable(index);
+        self.call_step();
+        self.state.variables[index] = Facts::of_object();
+        self.follow();
+    }
+
     pub(crate) fn load_from_cell(&mut self) {
         let index = self.it.argument;
         self.load_content(|it| {

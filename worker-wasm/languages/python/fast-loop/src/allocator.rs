@@ -31,6 +31,12 @@ unsafe extern "C" {
 
 #[unsafe(no_mangle)]
 unsafe extern "C" fn replacement_malloc(bytes: usize) -> *mut usize {
+    malloc(bytes)
+}
+
+/// CPython's own allocators are this one too, unless `tracemalloc` runs. The loop does not run then.
+#[inline(always)]
+pub(crate) unsafe fn malloc(bytes: usize) -> *mut usize {
     if bytes <= MAX_CHUNK_BYTES - HEADER_BYTES {
         let size = ((bytes + HEADER_BYTES + ALIGNMENT - 1) & !(ALIGNMENT - 1)).max(MIN_CHUNK_BYTES);
         let list = list_of(size);
@@ -46,6 +52,12 @@ unsafe extern "C" fn replacement_malloc(bytes: usize) -> *mut usize {
 
 #[unsafe(no_mangle)]
 unsafe extern "C" fn replacement_free(memory: *mut usize) {
+    free(memory);
+}
+
+#[inline(always)]
+pub(crate) unsafe fn free<T>(memory: *mut T) {
+    let memory = memory.cast::<usize>();
     if memory.is_null() {
         return;
     }

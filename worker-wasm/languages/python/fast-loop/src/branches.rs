@@ -13,7 +13,7 @@ use crate::sequences::Sequence;
 // The linker replaces these with the module's global `pause_countdown`, which its `pauses.rs` describes.
 #[link(wasm_import_module = "linker")]
 unsafe extern "C" {
-    fn get_pause_countdown() -> u32;
+    pub(crate) fn get_pause_countdown() -> u32;
     pub(crate) fn set_pause_countdown(value: u32);
 }
 

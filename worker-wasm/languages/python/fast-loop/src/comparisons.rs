@@ -2,9 +2,9 @@
 //! `PyObject_RichCompare`, through which sorting, heaps and searches compare.
 
 use crate::coverage::case;
-use crate::cpython::{Object, STR, StackRef, Str, TUPLE, Tuple};
+use crate::cpython::{Object, STR, StackRef, Str, TUPLE, Tuple, Type};
 use crate::numbers::{int, real};
-use crate::references::{exactly, items_of, require};
+use crate::references::{items_of, require};
 use crate::strings::ascii;
 
 /// The outcomes of a comparison. The argument of `COMPARE_OP` has the bits of those for which it is true.
@@ -61,13 +61,21 @@ unsafe fn compare_scalars(left: *mut Object, right: *mut Object) -> Option<usize
     }
 }
 
+/// Returns a tuple, or an instance of a subclass that compares like one, as a named tuple does.
+#[inline(always)]
+unsafe fn as_tuple(object: *mut Object) -> Option<*mut Tuple> {
+    let class = (*object).class;
+    require((*class).flags & Type::IS_TUPLE != 0 && (*class).compare == (*TUPLE).compare)?;
+    Some(object.cast())
+}
+
 /// Compares as `<` and `==` do.
 #[inline(always)]
 pub(crate) unsafe fn compare(left: *mut Object, right: *mut Object) -> Option<usize> {
-    let Some(left) = exactly::<Tuple>(left, TUPLE) else {
+    let Some(left) = as_tuple(left) else {
         return compare_scalars(left, right);
     };
-    let right = exactly::<Tuple>(right, TUPLE)?;
+    let right = as_tuple(right)?;
     for index in 0..(*left).length.min((*right).length) {
         let (left, right) = (*items_of(left).add(index), *items_of(right).add(index));
         if left != right {

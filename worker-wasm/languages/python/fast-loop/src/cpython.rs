@@ -29,6 +29,11 @@ exported! {
     /// Not zero if the interpreter asks JavaScript for signals.
     POLLS_SIGNALS: *const i32 = "Py_EMSCRIPTEN_SIGNAL_HANDLING";
 
+    /// The table indices of the functions behind `BINARY_OP` and `CONVERT_VALUE`, by their arguments.
+    BINARY_OPERATORS: *const usize = "_PyEval_BinaryOps";
+    CONVERSIONS: *const usize = "_PyEval_ConversionFuncs";
+    STOP_ITERATION: *const *mut Object = "PyExc_StopIteration";
+
     NONE: *mut Object = "_Py_NoneStruct";
     TRUE: *mut Object = "_Py_TrueStruct";
     FALSE: *mut Object = "_Py_FalseStruct";
@@ -39,6 +44,7 @@ exported! {
     BUILTIN_METHOD: *const Type = "PyMethodDescr_Type";
     BYTES: *const Type = "PyBytes_Type";
     BYTE_ARRAY: *const Type = "PyByteArray_Type";
+    CELL: *const Type = "PyCell_Type";
     COMPLEX: *const Type = "PyComplex_Type";
     COROUTINE: *const Type = "PyCoro_Type";
     DICT: *const Type = "PyDict_Type";
@@ -63,6 +69,7 @@ exported! {
     SLICE: *const Type = "PySlice_Type";
     SLOT_WRAPPER: *const Type = "PyWrapperDescr_Type";
     STR: *const Type = "PyUnicode_Type";
+    SUPER: *const Type = "PySuper_Type";
     TUPLE: *const Type = "PyTuple_Type";
     TUPLE_ITERATOR: *const Type = "PyTupleIter_Type";
     TYPE: *const Type = "PyType_Type";
@@ -72,7 +79,6 @@ exported! {
 #[link(wasm_import_module = "pyodide")]
 unsafe extern "C" {
     pub(crate) fn PyMem_Free(memory: *mut *mut Object);
-    pub(crate) fn PyMem_Malloc(bytes: usize) -> *mut *mut Object;
     pub(crate) fn PyMem_RawCalloc(count: usize, bytes: usize) -> *mut u8;
     pub(crate) fn PyMem_RawFree(memory: *mut u8);
     pub(crate) fn PyMem_Realloc(memory: *mut *mut Object, bytes: usize) -> *mut *mut Object;
@@ -87,6 +93,7 @@ unsafe extern "C" {
     pub(crate) safe fn fmod(dividend: f64, divisor: f64) -> f64;
     pub(crate) safe fn hypot(first: f64, second: f64) -> f64;
     pub(crate) safe fn log(value: f64) -> f64;
+    pub(crate) safe fn log2(value: f64) -> f64;
     pub(crate) safe fn pow(base: f64, exponent: f64) -> f64;
     pub(crate) safe fn sin(value: f64) -> f64;
     pub(crate) safe fn tanh(value: f64) -> f64;
@@ -96,6 +103,111 @@ unsafe extern "C" {
 unsafe extern "C" {
     /// Returns the next word of a `random.Random`.
     pub(crate) fn genrand_uint32(generator: *mut Object) -> u32;
+    /// Calls a C function with as many of these arguments as it takes.
+    pub(crate) fn call_through_trampoline(
+        slot: usize,
+        first: *mut Object,
+        second: *mut Object,
+        third: *mut Object,
+    ) -> *mut Object;
+}
+
+// The linker replaces each of these with an indirect call of the function in `slot`.
+#[link(wasm_import_module = "linker")]
+unsafe extern "C" {
+    pub(crate) fn call_slot_1(operand: *mut Object, slot: usize) -> *mut Object;
+    pub(crate) fn call_slot_2(left: *mut Object, right: *mut Object, slot: usize) -> *mut Object;
+    pub(crate) fn call_slot_3(
+        receiver: *mut Object,
+        arguments: *const *mut Object,
+        count: usize,
+        slot: usize,
+    ) -> *mut Object;
+    pub(crate) fn call_slot_4(
+        receiver: *mut Object,
+        arguments: *const *mut Object,
+        count: usize,
+        names: *mut Tuple,
+        slot: usize,
+    ) -> *mut Object;
+}
+
+/// The functions of the C API that can run foreign code, or raise.
+pub(crate) mod api {
+    use super::{CodeUnit, Frame, Object, StackRef, Thread, Tuple, Type};
+
+    type Any = *mut Object;
+
+    #[link(wasm_import_module = "pyodide")]
+    unsafe extern "C" {
+        pub(crate) fn PyDict_SetItem(dict: Any, key: Any, value: Any) -> i32;
+        pub(crate) fn PyErr_Clear();
+        pub(crate) fn PyErr_ExceptionMatches(class: Any) -> i32;
+        pub(crate) fn PyList_AsTuple(list: Any) -> Any;
+        pub(crate) fn PyNumber_Invert(operand: Any) -> Any;
+        pub(crate) fn PyNumber_Negative(operand: Any) -> Any;
+        pub(crate) fn PyObject_Call(callable: Any, arguments: Any, named: Any) -> Any;
+        pub(crate) fn PyObject_DelItem(container: Any, key: Any) -> i32;
+        pub(crate) fn PyObject_Format(value: Any, specification: Any) -> Any;
+        pub(crate) fn PyObject_GetAttr(owner: Any, name: Any) -> Any;
+        pub(crate) fn PyObject_GetItem(container: Any, key: Any) -> Any;
+        pub(crate) fn PyObject_GetIter(iterable: Any) -> Any;
+        pub(crate) fn PyObject_IsTrue(value: Any) -> i32;
+        pub(crate) fn PyObject_RichCompare(left: Any, right: Any, operator: u32) -> Any;
+        pub(crate) fn PyObject_SetAttr(owner: Any, name: Any, value: Any) -> i32;
+        pub(crate) fn PyObject_SetItem(container: Any, key: Any, value: Any) -> i32;
+        pub(crate) fn PyObject_Vectorcall(
+            callable: Any,
+            arguments: *const Any,
+            count: usize,
+            names: *mut Tuple,
+        ) -> Any;
+        pub(crate) fn PySequence_Contains(container: Any, key: Any) -> i32;
+        pub(crate) fn PySet_Add(set: Any, key: Any) -> i32;
+        pub(crate) fn PySet_New(items: Any) -> Any;
+        pub(crate) fn PySlice_New(start: Any, stop: Any, step: Any) -> Any;
+        pub(crate) fn PyType_GenericAlloc(class: *mut Type, items: usize) -> Any;
+        pub(crate) fn PyUnicode_Append(text: *mut Any, tail: Any);
+        pub(crate) fn _PyDict_FromItems(
+            keys: *const Any,
+            key_stride: usize,
+            values: *const Any,
+            value_stride: usize,
+            count: usize,
+        ) -> Any;
+        pub(crate) fn _PyEvalFramePushAndInit(
+            thread: *mut Thread,
+            function: StackRef,
+            locals: Any,
+            arguments: *const StackRef,
+            positional: usize,
+            names: *mut Tuple,
+            previous: *mut Frame,
+        ) -> *mut Frame;
+        pub(crate) fn _PyEval_MonitorRaise(
+            thread: *mut Thread,
+            frame: *mut Frame,
+            at: *mut CodeUnit,
+        );
+        pub(crate) fn _PyEval_UnpackIterableStackRef(
+            thread: *mut Thread,
+            iterable: Any,
+            before: usize,
+            after: i32,
+            end: *mut StackRef,
+        ) -> i32;
+        pub(crate) fn _PyGen_SetStopIterationValue(value: Any) -> i32;
+        pub(crate) fn _PyList_Extend(list: Any, items: Any) -> Any;
+        pub(crate) fn _PyObject_GetMethod(owner: Any, name: Any, method: *mut Any) -> i32;
+        pub(crate) fn _PySuper_Lookup(
+            class: Any,
+            owner: Any,
+            name: Any,
+            takes_self: *mut i32,
+        ) -> Any;
+        pub(crate) fn _PyUnicode_JoinArray(separator: Any, parts: *const Any, count: usize) -> Any;
+        pub(crate) fn _Py_HandlePending(thread: *mut Thread) -> i32;
+    }
 }
 
 /// Data that Pyodide does not export.
@@ -106,6 +218,7 @@ pub(crate) mod unexported {
     pub(crate) const ASCII_ITERATOR: *const Type = 3_223_120 as _;
     /// `_Py_InitCleanup`, the code that runs after `__init__`.
     pub(crate) const AFTER_INIT: *mut Code = 3_577_488 as _;
+    pub(crate) const EMPTY_TEXT: *mut Object = 3_264_116 as _;
     /// The strings `"__builtins__"`, `"__class__"`, `"__name__"` and `"__setitem__"`.
     pub(crate) const BUILTINS_NAME: *mut Object = 3_265_436 as _;
     pub(crate) const CLASS_NAME: *mut Object = 3_265_604 as _;
@@ -119,6 +232,8 @@ pub(crate) mod unexported {
     pub(crate) const GET_FIELD: usize = 5785;
     pub(crate) const FREE_INSTANCE: usize = 1267;
     pub(crate) const CALL_FUNCTION: usize = 762;
+    /// The table index of `repeat_next`.
+    pub(crate) const NEXT_REPETITION: usize = 6091;
 }
 
 /// The addresses of the `PyMethodDef` of some built-in functions and methods. Pyodide does not export them.
@@ -135,10 +250,14 @@ pub(crate) mod definitions {
     pub(crate) const EXP: usize = 3_614_144;
     pub(crate) const FLOOR: usize = 3_614_224;
     pub(crate) const LOG: usize = 3_614_480;
+    pub(crate) const LOG2: usize = 3_614_528;
     pub(crate) const SIN: usize = 3_614_608;
     pub(crate) const SQRT: usize = 3_614_640;
     pub(crate) const TANH: usize = 3_614_672;
     pub(crate) const DICT_GET: usize = 3_192_784;
+    pub(crate) const DICT_ITEMS: usize = 3_192_864;
+    pub(crate) const DICT_KEYS: usize = 3_192_848;
+    pub(crate) const DICT_VALUES: usize = 3_192_880;
     pub(crate) const INT_BIT_LENGTH: usize = 3_191_664;
     pub(crate) const LIST_POP: usize = 3_190_272;
     pub(crate) const RANDOM_BITS: usize = 3_609_888;
@@ -177,7 +296,12 @@ pub(crate) struct Type {
     pub(crate) set_attribute: usize,
     _buffer: Skipped<4>,
     pub(crate) flags: u32,
-    _before_base: Skipped<40>,
+    _before_iteration: Skipped<12>,
+    pub(crate) compare: usize,
+    _weak_references: Skipped<4>,
+    pub(crate) iterate: usize,
+    pub(crate) next: usize,
+    _before_base: Skipped<12>,
     pub(crate) base: *const Type,
     _dict: Skipped<4>,
     pub(crate) descriptor_get: usize,
@@ -202,6 +326,7 @@ impl Type {
     pub(crate) const HAS_INLINE_VALUES: u32 = 1 << 2;
     pub(crate) const IS_ON_HEAP: u32 = 1 << 9;
     pub(crate) const HAS_GC: u32 = 1 << 14;
+    pub(crate) const IS_INT: u32 = 1 << 24;
     pub(crate) const IS_TUPLE: u32 = 1 << 26;
     pub(crate) const IS_DICT: u32 = 1 << 29;
     pub(crate) const IS_TYPE: u32 = 1 << 31;
@@ -287,10 +412,16 @@ pub(crate) struct Str {
 }
 
 impl Str {
+    /// These bits of `state` are zero unless the string is interned.
+    #[allow(dead_code, reason = "only the compiler needs it")]
+    pub(crate) const INTERNED: usize = 0b11;
     pub(crate) const COMPACT_ASCII: u32 = 0b110_0000;
     /// The low byte of `state` in a string of ASCII characters that is neither interned nor static.
     pub(crate) const PLAIN_ASCII: u8 = 0b110_0100;
 }
+
+/// A `Str` that has room for only one character.
+pub(crate) type Character = [u32; 6];
 
 /// `PyBytesObject`.
 #[repr(C)]
@@ -375,6 +506,8 @@ pub(crate) struct DictKeys {
 
 impl DictKeys {
     pub(crate) const GENERAL: u8 = 0;
+    /// Such keys are strings, and are not shared.
+    pub(crate) const STRINGS: u8 = 1;
     /// The index of a slot that was never used. That of a deleted entry is -2.
     pub(crate) const EMPTY: i32 = -1;
 }
@@ -489,6 +622,46 @@ pub(crate) struct TupleMaker {
     pub(crate) result: *mut Tuple,
 }
 
+/// `enumobject`.
+#[repr(C)]
+pub(crate) struct Enumeration {
+    _maker: TupleMaker,
+    /// The next index if it does not fit into `number`, and otherwise null.
+    pub(crate) large_number: *mut Object,
+    pub(crate) one: *mut Object,
+}
+
+/// `zipobject`.
+#[repr(C)]
+pub(crate) struct Zip {
+    pub(crate) maker: TupleMaker,
+    pub(crate) is_strict: i32,
+}
+
+/// `repeatobject` of `itertools`.
+#[repr(C)]
+pub(crate) struct Repetition {
+    _head: Object,
+    pub(crate) item: *mut Object,
+    /// It is negative for an endless iterator.
+    pub(crate) remaining: isize,
+}
+
+/// `PyMethodDef`.
+#[repr(C)]
+pub(crate) struct Definition {
+    _name: Skipped<4>,
+    pub(crate) slot: usize,
+    pub(crate) flags: u32,
+}
+
+impl Definition {
+    pub(crate) const NO_ARGUMENTS: u32 = 0x04;
+    pub(crate) const ONE_ARGUMENT: u32 = 0x08;
+    pub(crate) const FAST: u32 = 0x80;
+    pub(crate) const FAST_WITH_KEYWORDS: u32 = 0x82;
+}
+
 /// `PyCFunctionObject`.
 #[repr(C)]
 pub(crate) struct BuiltinFunction {
@@ -547,7 +720,7 @@ pub(crate) struct Function {
 /// `PyCodeObject`.
 #[repr(C)]
 pub(crate) struct Code {
-    _head: Object,
+    pub(crate) head: Object,
     /// The length of `instructions`.
     pub(crate) units: usize,
     pub(crate) constants: *mut Tuple,
@@ -582,7 +755,8 @@ impl Code {
     pub(crate) const IS_GENERATOR: u32 = 1 << 5;
     /// The bits for coroutines and asynchronous generators.
     pub(crate) const IS_ASYNCHRONOUS: u32 = 1 << 7 | 1 << 9;
-    const HAS_FAST_VARIABLES: u32 = 0b0001;
+    pub(crate) const SUSPENDS: u32 = Self::IS_GENERATOR | Self::IS_ASYNCHRONOUS;
+    pub(crate) const HAS_FAST_VARIABLES: u32 = 0b0001;
     /// The bits for `*args` and `**kwargs`.
     const HAS_STARRED_PARAMETERS: u32 = 0b1100;
 
@@ -700,7 +874,9 @@ pub(crate) struct Thread {
     pub(crate) recursion_remaining: i32,
     _tracing: Skipped<16>,
     pub(crate) current_frame: *mut Frame,
-    _hooks: Skipped<20>,
+    _hooks: Skipped<16>,
+    /// The exception that is being raised, or null.
+    pub(crate) exception: *mut Object,
     pub(crate) handled: *mut HandledException,
     _context: Skipped<64>,
     pub(crate) frame_chunk: *mut FrameChunk,
@@ -795,6 +971,9 @@ pub(crate) struct Interpreter {
     pub(crate) isinstance: *mut Object,
     pub(crate) len: *mut Object,
     pub(crate) list_append: *mut Object,
+    _get_attribute: Skipped<4>,
+    /// The operands of `LOAD_COMMON_CONSTANT`.
+    pub(crate) common_constants: [*mut Object; 5],
 }
 
 /// `_PyRuntimeState`.
@@ -808,7 +987,7 @@ pub(crate) struct Runtime {
     pub(crate) small_ints: [SmallInt; 262],
     _before_strings: Skipped<30_576>,
     /// The strings of one ASCII character.
-    pub(crate) characters: [[u32; 6]; 128],
+    pub(crate) characters: [Character; 128],
     _before_interpreter: Skipped<4164>,
     pub(crate) interpreter: Interpreter,
 }

@@ -3,18 +3,19 @@
 use core::mem::offset_of;
 use core::ptr::null_mut;
 
+use crate::allocator::malloc;
 use crate::collector::{check_can_track, track};
 use crate::coverage::case;
 use crate::cpython::{
-    FreeList, LIST, Links, List, Object, PyMem_Free, PyMem_Malloc, PyObject_Malloc, STR, Str,
-    TUPLE, Tuple, Type, interpreter,
+    FreeList, LIST, Links, List, Object, PyMem_Free, STR, Str, TUPLE, Tuple, Type, interpreter,
 };
+use crate::free_lists::free_tuples;
 use crate::references::require;
 
 /// Allocates an object with one reference, after a `Prefix` of zeros. It does not count the reference to `class`.
 #[inline(always)]
 pub(crate) unsafe fn allocate<Prefix, T>(class: *const Type, bytes: usize) -> Option<*mut T> {
-    let prefix = PyObject_Malloc(size_of::<Prefix>() + bytes).cast::<Prefix>();
+    let prefix = malloc(size_of::<Prefix>() + bytes).cast::<Prefix>();
     require(!prefix.is_null())?;
     prefix.write_bytes(0, 1);
     let object = prefix.add(1).cast::<Object>();
@@ -40,13 +41,24 @@ pub(crate) unsafe fn allocate_tuple(length: usize) -> Option<*mut Tuple> {
     Some(tuple)
 }
 
+/// Returns an untracked tuple of a length that has a free list. The caller must set its items.
+#[inline(always)]
+pub(crate) unsafe fn new_tuple(length: usize) -> Option<*mut Tuple> {
+    let tuple = match FreeList::pop(free_tuples(length)?) {
+        Some(tuple) => tuple.cast(),
+        None => allocate_tuple(length)?,
+    };
+    (*tuple).hash = -1;
+    Some(tuple)
+}
+
 /// Returns a list whose items the caller must set.
 #[inline(always)]
 pub(crate) unsafe fn new_list(length: usize) -> Option<*mut List> {
     check_can_track(1)?;
-    let mut items = null_mut();
+    let mut items = null_mut::<*mut Object>();
     if length > 0 {
-        items = PyMem_Malloc(length * size_of::<*mut Object>());
+        items = malloc(length * size_of::<*mut Object>()).cast();
         require(!items.is_null())?;
     }
     let Some(list) = reuse::<Links, List>(&raw mut (*interpreter()).free_lists, LIST) else {

@@ -7,6 +7,7 @@ use crate::machine::Machine;
 use crate::opcodes::*;
 use crate::references::require;
 use crate::sequences::Sequence;
+use crate::stops::is_stopped;
 
 /// Runs an instruction apart from the loop.
 macro_rules! apart {
@@ -30,7 +31,7 @@ macro_rules! adaptive {
 }
 
 /// Runs instructions from `next`, and returns the first that is left to CPython. That belongs to the thread's current
-/// frame, in which the end of the stack is stored.
+/// frame, in which the end of the stack is stored. An odd address means that the instruction before it has raised.
 #[unsafe(no_mangle)]
 #[inline(never)]
 pub(crate) unsafe extern "C" fn fast_loop(
@@ -43,10 +44,11 @@ pub(crate) unsafe extern "C" fn fast_loop(
         return next;
     }
     let mut machine = Machine::new(thread, frame, next, stack_end);
-    if (*RUNTIME).reference_tracer == 0 {
+    if is_stopped() || (*RUNTIME).reference_tracer == 0 {
         loop {
-            if machine.is_hot() && apart!(machine.drive()).is_none() {
+            if (is_stopped() || machine.is_hot()) && apart!(machine.drive()).is_none() {
                 machine.balance_free_lists();
+                machine.mark_exception();
                 break;
             }
             while step(&mut machine).is_some() && machine.free_dying().is_some() {}
@@ -71,6 +73,7 @@ pub(crate) unsafe fn step(it: &mut Machine) -> Option<()> {
         LOAD_SMALL_INT => case(it.load_small_int()?),
         LOAD_CONST_IMMORTAL => case(it.load_immortal_constant()?),
         LOAD_CONST_MORTAL => case(it.load_mortal_constant()?),
+        LOAD_COMMON_CONSTANT => case(it.load_common_constant()?),
         LOAD_FAST => case(it.load_fast()?),
         LOAD_FAST_CHECK => case(it.load_fast_if_bound()?),
         LOAD_FAST_AND_CLEAR => case(it.load_fast_and_clear()?),
@@ -157,9 +160,12 @@ pub(crate) unsafe fn step(it: &mut Machine) -> Option<()> {
         FOR_ITER_LIST => case(it.next_of_sequence(Sequence::List)?),
         FOR_ITER_TUPLE => case(it.next_of_sequence(Sequence::Tuple)?),
         FOR_ITER => case(adaptive!(apart, it.next_of_any())?),
+        RESUME_CHECK => case(it.resume().and_then(#[inline(always)] |()| it.continue_generator())?),
         END_FOR => case(it.end_loop()?),
         END_SEND => case(it.end_sending()?),
         COPY_FREE_VARS => case(it.copy_free_variables()?),
+        MAKE_CELL => case(apart!(it.make_cell())?),
+        SET_FUNCTION_ATTRIBUTE => case(it.set_function_attribute()?),
         MAKE_FUNCTION => case(apart!(it.make_function())?),
         EXIT_INIT_CHECK => case(it.end_initialiser()?),
 
@@ -168,25 +174,25 @@ pub(crate) unsafe fn step(it: &mut Machine) -> Option<()> {
         CALL_ISINSTANCE => case(anywhere!(it.call_isinstance())?),
         CALL_LIST_APPEND => case(anywhere!(it.call_append())?),
         CALL_BUILTIN_O => case(it.call_unary_function().or_else(#[inline(always)] || call_library(it))?),
-        CALL_BUILTIN_CLASS => case(it.convert_number().or_else(#[inline(always)] || apart!(it.start_range()))?),
+        CALL_BUILTIN_CLASS => case(it.convert_number().or_else(#[inline(always)] || apart!(it.start_range().or_else(|| it.start_tuple_maker())))?),
         CALL_BUILTIN_FAST_WITH_KEYWORDS => case(it.call_min_or_max()?),
-        CALL_BUILTIN_FAST | CALL_NON_PY_GENERAL => case(call_library(it)?),
+        CALL_BUILTIN_FAST => case(call_library(it)?),
+        CALL_NON_PY_GENERAL => case(call_library(it).or_else(#[inline(always)] || apart!(it.start_tuple_maker()))?),
         CALL_METHOD_DESCRIPTOR_FAST | CALL_METHOD_DESCRIPTOR_NOARGS | CALL_METHOD_DESCRIPTOR_O => case(call_library(it)?),
 
         // Without arms of their own, the frequent switches of frames would go through a second jump table.
         CALL_PY_EXACT_ARGS if !it.is_stepping => switch_frames(it, CALL_PY_EXACT_ARGS)?,
         FOR_ITER_GEN if !it.is_stepping => switch_frames(it, FOR_ITER_GEN)?,
-        RESUME_CHECK if !it.is_stepping => switch_frames(it, RESUME_CHECK)?,
         RETURN_VALUE if !it.is_stepping => switch_frames(it, RETURN_VALUE)?,
         YIELD_VALUE if !it.is_stepping => switch_frames(it, YIELD_VALUE)?,
-        CALL_PY_EXACT_ARGS | FOR_ITER_GEN | RESUME_CHECK | RETURN_VALUE | YIELD_VALUE => return None,
+        CALL_PY_EXACT_ARGS | FOR_ITER_GEN | RETURN_VALUE | YIELD_VALUE => return None,
         _ if it.is_stepping => return None,
         opcode => switch_frames(it, opcode)?,
     }
     Some(())
 }
 
-/// The instructions that enter, start or leave a frame.
+/// The instructions that enter or leave a frame.
 #[inline(always)]
 #[rustfmt::skip]
 pub(crate) unsafe fn switch_frames(it: &mut Machine, opcode: u8) -> Option<()> {
@@ -201,7 +207,6 @@ pub(crate) unsafe fn switch_frames(it: &mut Machine, opcode: u8) -> Option<()> {
         CALL_BOUND_METHOD_EXACT_ARGS | CALL_BOUND_METHOD_GENERAL => case(apart!(it.call_bound_method())?),
         CALL_ALLOC_AND_ENTER_INIT => case(apart!(it.call_class())?),
         RETURN_GENERATOR => case(apart!(it.return_generator()).and_then(|()| leave_if_hot(it))?),
-        RESUME_CHECK => case(it.resume().and_then(#[inline(always)] |()| it.continue_generator())?),
         RETURN_VALUE => case(it.return_value().or_else(#[inline(always)] || apart!(it.return_and_clear())).and_then(|()| leave_if_hot(it))?),
         _ => return None,
     }

@@ -1,47 +1,29 @@
 //! Shortcuts for C code that runs Python code, such as `sum` with a generator or `sorted` with a key.
 //!
-//! They start the loop directly. CPython's interpreter, whose prologue takes longer than such code, is entered only if the
-//! loop leaves before the frame has returned or yielded.
+//! They start compiled code or the loop directly. CPython's interpreter, whose prologue takes longer than such code, is
+//! entered only if the loop leaves before the frame has returned or yielded.
 
+use core::ffi::c_void;
 use core::mem::MaybeUninit;
+use core::ptr::null_mut;
 
+use crate::calls::ARGUMENTS_OFFSET;
 use crate::coverage::case;
-use crate::cpython::{CodeUnit, Frame, Function, Object, StackRef, Thread, Tuple};
-use crate::dispatch::fast_loop;
+use crate::cpython::api::_PyGen_SetStopIterationValue;
+use crate::cpython::{Frame, Function, Generator, NONE, Object, StackRef, Thread, Tuple};
+use crate::direct_calls::call_directly;
+use crate::entry_frames::{
+    Entry, check_room, entry_frame, interpret, leave_entry, original_evaluate,
+};
+use crate::feedback::Room;
 use crate::frames::push_frame_for_c;
-use crate::handover::hand_over;
-use crate::opcodes::{INTERPRETER_EXIT, units};
-use crate::references::require;
-
-/// More than the frames of `evaluate` and of CPython's interpreter take of the stack in linear memory.
-const EVALUATE_BYTES: usize = 256;
-const INTERPRETER_BYTES: usize = 8 << 10;
-/// The bit of a vector call's count that is a flag.
-const ARGUMENTS_OFFSET: usize = 1 << 31;
-
-/// The code of an `Entry`, which continues at its first instruction after a return, and at its last after a `yield`.
-static EXITS: [CodeUnit; units::FOR_ITER + 1] = [const {
-    CodeUnit {
-        opcode: INTERPRETER_EXIT,
-        argument: 0,
-    }
-}; _];
-
-/// `_PyEntryFrame`: the frame that stands for the C caller, and receives the result.
-#[repr(C)]
-struct Entry {
-    frame: Frame,
-    result: StackRef,
-    /// `stack.js` estimates the depth of the engine's stack from that of the one in linear memory.
-    _padding: [u8; 80],
-}
+use crate::generators::{check_resumable, mark_executing};
+use crate::machine::Machine;
 
 #[link(wasm_import_module = "replaced")]
 unsafe extern "C" {
-    /// `mode` is 1 to throw an exception into `frame`. It can also be a frame from `frame` upwards, which the
-    /// interpreter then continues as after a pause.
-    #[link_name = "_PyEval_EvalFrameDefault"]
-    fn original_evaluate(thread: *mut Thread, frame: *mut Frame, mode: usize) -> *mut Object;
+    #[link_name = "gen_iternext"]
+    fn original_next(generator: *mut Generator) -> *mut Object;
     #[link_name = "_PyFunction_Vectorcall"]
     fn original_call(
         function: *mut Function,
@@ -56,12 +38,6 @@ unsafe extern "C" {
     fn PyThreadState_GetUnchecked() -> *mut Thread;
 }
 
-// The linker replaces this with the module's global `stack_evalBoundary`, which `stack.js` describes.
-#[link(wasm_import_module = "linker")]
-unsafe extern "C" {
-    fn get_evaluation_boundary() -> usize;
-}
-
 #[unsafe(export_name = "replacement__PyFunction_Vectorcall")]
 unsafe extern "C" fn call(
     function: *mut Function,
@@ -70,6 +46,11 @@ unsafe extern "C" fn call(
     names: *const Tuple,
 ) -> *mut Object {
     let (thread, positional) = (PyThreadState_GetUnchecked(), count & !ARGUMENTS_OFFSET);
+    if names.is_null()
+        && let Some(result) = call_directly(thread, function, arguments, positional)
+    {
+        return result;
+    }
     if names.is_null()
         && let Some(frame) = push_frame_for_c(thread, function, arguments, positional)
     {
@@ -82,35 +63,56 @@ unsafe extern "C" fn call(
 #[inline(never)]
 unsafe extern "C" fn evaluate(thread: *mut Thread, frame: *mut Frame, mode: usize) -> *mut Object {
     let mut entry = MaybeUninit::<Entry>::uninit();
-    let entry = entry.as_mut_ptr();
-    if mode != 0 || check_room(thread, entry.addr()).is_none() {
+    if mode != 0 || check_room(thread, entry.as_ptr().addr()).is_none() {
         return original_evaluate(thread, frame, mode);
     }
-    let (caller, below) = ((*thread).current_frame, &raw mut (*entry).frame);
-    (*below).code = StackRef::none();
-    (*below).previous = caller;
-    (*below).instruction = EXITS.as_ptr().cast_mut();
-    (*below).stack_end = &raw mut (*entry).result;
-    (*below).return_offset = 0;
-    (*below).owner = Frame::OWNED_BY_INTERPRETER;
-    (*below).is_visited = 0;
-    (*frame).previous = below;
-    (*thread).current_frame = frame;
-    (*thread).recursion_remaining -= 1;
-
-    let next = fast_loop(thread, frame, (*frame).instruction, (*frame).stack_end);
-    let current = (&raw mut (*thread).current_frame).replace(caller);
-    if current == below {
-        return case((*entry).result.object());
-    }
-    hand_over(thread, next);
-    case(original_evaluate(thread, frame, current.addr()))
+    run_above(entry.as_mut_ptr(), thread, frame, null_mut())
 }
 
-/// Leaves unless the interpreter could start here. Once the loop has run, it is too late for a `RecursionError`.
+/// The slot `tp_iternext` of generators.
+#[unsafe(export_name = "replacement_gen_iternext")]
+unsafe extern "C" fn next_of_generator(generator: *mut Generator) -> *mut Object {
+    resume(generator, null_mut())
+}
+
+/// Returns a generator's next item that has not gone into `sink`, which is a `Sink` of `sums.rs` or null.
+#[inline(never)]
+pub(crate) unsafe fn resume(generator: *mut Generator, sink: *mut c_void) -> *mut Object {
+    let (mut entry, thread) = (MaybeUninit::<Entry>::uninit(), PyThreadState_GetUnchecked());
+    if check_resumable(generator)
+        .and(check_room(thread, entry.as_ptr().addr()))
+        .is_none()
+    {
+        return case(original_next(generator));
+    }
+    let frame = &raw mut (*generator).frame;
+    *(*frame).stack_end = StackRef::none();
+    (*frame).stack_end = (*frame).stack_end.add(1);
+    mark_executing(thread, generator);
+    let result = run_above(entry.as_mut_ptr(), thread, frame, sink);
+    if result.is_null() || (*generator).state < Generator::EXECUTING {
+        return result;
+    }
+    if result != NONE {
+        _PyGen_SetStopIterationValue(result);
+        case(StackRef::taken(result)).close();
+    }
+    null_mut()
+}
+
+/// Runs a frame that has passed `check_room`, until it returns or yields.
 #[inline(always)]
-unsafe fn check_room(thread: *mut Thread, stack: usize) -> Option<()> {
-    require((*thread).recursion_remaining > 0)?;
-    require(stack > get_evaluation_boundary() + EVALUATE_BYTES)?;
-    require(stack > (*thread).stack_limit + INTERPRETER_BYTES)
+unsafe fn run_above(
+    entry: *mut Entry,
+    thread: *mut Thread,
+    frame: *mut Frame,
+    sink: *mut c_void,
+) -> *mut Object {
+    (*frame).previous = entry_frame(entry, thread);
+    (*thread).current_frame = frame;
+    (*thread).recursion_remaining -= 1;
+    match Machine::calling_out(thread, frame, (*frame).instruction).run_compiled(Room::FULL, sink) {
+        Some(true) => leave_entry(entry, thread),
+        _ => interpret(entry, thread),
+    }
 }

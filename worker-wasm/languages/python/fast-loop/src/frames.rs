@@ -9,7 +9,7 @@ use crate::cpython::{
     _PyEval_FrameClearAndPop, BOUND_METHOD, BoundMethod, Code, FUNCTION, Frame, Function, Object,
     StackRef, Thread, Type, interpreter,
 };
-use crate::instances::new_instance;
+use crate::instances::{new_instance, new_slotted_instance};
 use crate::machine::{Machine, variables_of};
 use crate::opcodes::{RESUME_CHECK, units};
 use crate::references::{exactly, items_of, require};
@@ -43,7 +43,7 @@ impl Machine {
     #[inline(always)]
     unsafe fn switch_to(&mut self, frame: *mut Frame, offset: usize) {
         self.frame = frame;
-        self.next = (*frame).instruction.add(offset);
+        self.jump_to((*frame).instruction.add(offset));
         self.set_stack_end((*frame).stack_end);
         (*self.thread).current_frame = frame;
     }
@@ -97,6 +97,22 @@ impl Machine {
             variables.add(index).write_volatile(StackRef::NULL);
         }
         frame
+    }
+
+    /// Adds the frame for a call with positional arguments, and moves the references into it.
+    #[inline(always)]
+    pub(crate) unsafe fn push_plain_frame(
+        &mut self,
+        callable: StackRef,
+        arguments: *const StackRef,
+        count: usize,
+    ) -> Option<*mut Frame> {
+        let function = callable.object().cast::<Function>();
+        check_positional(function, count)?;
+        self.check_room_for([(*function).code])?;
+        let frame = self.push_frame(callable, arguments, count);
+        add_defaults(frame, function, count);
+        Some(frame)
     }
 
     /// Returns the function for which the instruction was specialised.
@@ -166,7 +182,7 @@ impl Machine {
         let function = (*class).initialiser;
         check_positional(function, count)?;
         self.check_room_for([AFTER_INIT, (*function).code])?;
-        let instance = new_instance(class)?;
+        let instance = new_instance(class).or_else(|| new_slotted_instance(class))?;
         callable.release_shared();
 
         let between = self.push_bare_frame(AFTER_INIT, StackRef::none());

@@ -8,11 +8,11 @@ use crate::collector::{check_can_track, track};
 use crate::coverage::case;
 use crate::cpython::unexported::{BUILTINS_NAME, CALL_FUNCTION, MODULE_NAME};
 use crate::cpython::{
-    Code, DICT, Dict, FUNCTION, Function, Links, MODULE, Module, NONE, Object, StackRef,
-    interpreter,
+    Code, DICT, Dict, DictKeys, FUNCTION, Function, Links, MODULE, Module, NONE, Object, StackRef,
+    StrEntry, interpreter,
 };
 use crate::creation::allocate;
-use crate::hash_tables::existing_value;
+use crate::hash_tables::{entries_of, find_index};
 use crate::machine::Machine;
 use crate::opcodes::SET_FUNCTION_ATTRIBUTE;
 use crate::references::{exactly, require};
@@ -20,6 +20,25 @@ use crate::references::{exactly, require};
 /// The arguments of `SET_FUNCTION_ATTRIBUTE`.
 const DEFAULTS: usize = 1;
 const CLOSURE: usize = 8;
+
+/// Where the last globals have had these names. Most modules have them in the same places.
+static mut MODULE_INDEX: usize = 0;
+static mut BUILTINS_INDEX: usize = 0;
+
+#[inline(always)]
+unsafe fn special_global(
+    globals: *mut Dict,
+    name: *mut Object,
+    index: *mut usize,
+) -> Option<*mut Object> {
+    let keys = (*globals).keys;
+    require((*keys).kind == DictKeys::STRINGS)?;
+    let entries = entries_of::<StrEntry>(keys);
+    if *index >= (*keys).used_entries || (*entries.add(*index)).key != name {
+        *index = case(find_index(globals, name)?);
+    }
+    Some((*entries.add(*index)).value)
+}
 
 impl Machine {
     #[inline(always)]
@@ -29,8 +48,8 @@ impl Machine {
         require((*interpreter()).function_watchers == 0)?;
         let globals = exactly::<Dict>((*self.frame).globals.cast_mut().cast(), DICT)?;
         let (module, builtins) = (
-            existing_value(globals, StackRef::uncounted(MODULE_NAME))?,
-            existing_value(globals, StackRef::uncounted(BUILTINS_NAME))?,
+            special_global(globals, MODULE_NAME, &raw mut MODULE_INDEX)?,
+            special_global(globals, BUILTINS_NAME, &raw mut BUILTINS_INDEX)?,
         );
         let builtins = match exactly::<Module>(builtins, MODULE) {
             Some(module) => (*module).dict,

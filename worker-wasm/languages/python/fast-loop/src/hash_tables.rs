@@ -11,6 +11,7 @@ use crate::cpython::{
     Dict, DictEntry, DictKeys, OBJECT, Object, PyObject_Hash, STR, Set, SetEntry, StackRef, Str,
     StrEntry, TUPLE, Tuple,
 };
+use crate::free_lists::free_tuples;
 use crate::numbers::compact_int;
 use crate::references::{exactly, items_of, require};
 
@@ -55,6 +56,8 @@ unsafe fn hash(reference: StackRef) -> Option<i32> {
     if (*tuple).hash != NO_HASH && !reference.is_unique() {
         return case(Some((*tuple).hash));
     }
+    // Compiled code could not free a longer one.
+    free_tuples((*tuple).length)?;
     let mut sum = PRIME_5;
     for index in 0..(*tuple).length {
         let lane = plain_hash(*items_of(tuple).add(index))? as u32;
@@ -63,6 +66,7 @@ unsafe fn hash(reference: StackRef) -> Option<i32> {
     }
     let hash = sum.wrapping_add((*tuple).length as u32 ^ LENGTH_MASK) as i32;
     require(hash != NO_HASH)?;
+    (*tuple).hash = hash;
     case(Some(hash))
 }
 
@@ -202,6 +206,14 @@ pub(crate) unsafe fn find_in_keys(keys: *mut DictKeys, key: StackRef) -> Option<
 pub(crate) unsafe fn find_in_dict(dict: *mut Dict, key: StackRef) -> Option<*mut StrEntry> {
     require((*dict).split_values.is_null())?;
     find_in_keys((*dict).keys, key)
+}
+
+/// Returns the index of a name's entry, in a dictionary whose keys are `STRINGS`.
+#[inline(never)]
+pub(crate) unsafe fn find_index(dict: *mut Dict, name: *mut Object) -> Option<usize> {
+    require((*(*dict).keys).kind == DictKeys::STRINGS)?;
+    let entry = find_in_dict(dict, StackRef::uncounted(name)).filter(|it| !it.is_null())?;
+    Some(entry.offset_from_unsigned(entries_of((*dict).keys)))
 }
 
 /// Leaves if the key is missing.

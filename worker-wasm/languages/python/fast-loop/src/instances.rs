@@ -5,6 +5,7 @@ use core::ptr::null_mut;
 
 use crate::collector::{check_can_track, track};
 use crate::coverage::case;
+use crate::cpython::api::{PyErr_Clear, PyType_GenericAlloc};
 use crate::cpython::unexported::CLASS_NAME;
 use crate::cpython::{
     CachedAttribute, Descriptor, GETTER, InlineValues, OBJECT, Object, Prefix, StackRef, StrEntry,
@@ -45,6 +46,19 @@ pub(crate) unsafe fn new_instance(class: *mut Type) -> Option<StackRef> {
     }
     track(instance);
     Some(StackRef(instance as usize))
+}
+
+/// Lets CPython create an instance of any other layout, as with `__slots__`.
+#[inline(never)]
+pub(crate) unsafe fn new_slotted_instance(class: *mut Type) -> Option<StackRef> {
+    check_can_track(1)?;
+    let instance = PyType_GenericAlloc(class, 0);
+    if instance.is_null() {
+        // CPython meets the lack of memory again.
+        PyErr_Clear();
+        return None;
+    }
+    case(Some(StackRef(instance.addr())))
 }
 
 /// Returns an instance's attributes, unless they have moved into a dictionary.

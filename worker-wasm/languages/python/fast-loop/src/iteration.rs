@@ -1,84 +1,26 @@
-//! The starts and steps of `for` loops over ranges, sequences, sets and dictionaries, also through `enumerate` and `zip`.
+//! The steps of `for` loops over ranges, sequences, sets and dictionaries, also through `enumerate` and `zip`.
 
 use core::ptr::null_mut;
 
 use crate::collector::{check_can_track, is_tracked, track};
 use crate::coverage::case;
-use crate::cpython::unexported::ASCII_ITERATOR;
+use crate::cpython::unexported::{ASCII_ITERATOR, NEXT_REPETITION};
 use crate::cpython::{
-    DICT_ITEM_ITERATOR, DICT_KEY_ITERATOR, DICT_VALUE_ITERATOR, DictIterator, ENUMERATE, GENERATOR,
-    LIST, LIST_ITERATOR, Links, Object, RANGE, RANGE_ITERATOR, RangeIterator, SET_ITERATOR,
-    SequenceIterator, SetIterator, StackRef, TUPLE, TUPLE_ITERATOR, Tuple, TupleMaker, Type, ZIP,
-    interpreter,
+    DICT_ITEM_ITERATOR, DICT_KEY_ITERATOR, DICT_VALUE_ITERATOR, DictIterator, ENUMERATE,
+    LIST_ITERATOR, Object, RANGE_ITERATOR, RangeIterator, Repetition, SET_ITERATOR,
+    SequenceIterator, SetIterator, StackRef, TUPLE_ITERATOR, Tuple, TupleMaker, Type, ZIP, Zip,
 };
-use crate::creation::reuse;
+use crate::feedback::source;
 use crate::free_lists::free_ints;
 use crate::hash_tables::{entry_at, is_used};
 use crate::machine::Machine;
-use crate::numbers::{compact_int, new_compact_int, new_int};
-use crate::opcodes::{GET_ITER, STORE_FAST, units};
+use crate::numbers::{new_compact_int, new_int};
+use crate::opcodes::{STORE_FAST, units};
 use crate::references::{exactly, is_number, items_of, require};
 use crate::sequences::{Sequence, length};
 use crate::strings::{ascii, character};
 
 impl Machine {
-    /// Calls `range`, and runs the `GET_ITER` that follows. So the range itself is never created.
-    #[inline(always)]
-    pub(crate) unsafe fn start_range(&mut self) -> Option<()> {
-        let count = self.argument();
-        let operands = self.slot(count + 2);
-        require((*operands).object().cast_const().cast() == RANGE)?;
-        require(*operands.add(1) == StackRef::NULL)?;
-        require((*self.next.add(units::CALL)).opcode == GET_ITER)?;
-        self.check_no_event()?;
-        let argument = |index: usize| compact_int((*operands.add(2 + index)).object());
-        let (start, stop, step) = match count {
-            1 => case((0, argument(0)?, 1)),
-            2 => case((argument(0)?, argument(1)?, 1)),
-            3 => case((argument(0)?, argument(1)?, argument(2)?)),
-            _ => return None,
-        };
-        let remaining = match step {
-            0 => return None,
-            1 => case(stop - start).max(0),
-            _ if (stop - start).signum() == step.signum() => {
-                case((stop - start - step.signum()) / step + 1)
-            }
-            _ => case(0),
-        };
-        let list = &raw mut (*interpreter()).free_range_iterators;
-        let range = reuse::<(), RangeIterator>(list, RANGE_ITERATOR)?;
-        ((*range).next, (*range).step, (*range).remaining) = (start, step, remaining);
-        for index in 0..count {
-            (*operands.add(2 + index)).release_into(free_ints());
-        }
-        self.discard(count + 2);
-        self.advance(units::CALL)?;
-        self.load(StackRef(range as usize))
-    }
-
-    #[inline(always)]
-    pub(crate) unsafe fn start_loop(&mut self) -> Option<()> {
-        let (iterable, lists) = (self.top(), interpreter());
-        let class = (*iterable.object()).class;
-        let (list, iterator_class) = if class == LIST {
-            case((&raw mut (*lists).free_list_iterators, LIST_ITERATOR))
-        } else if class == TUPLE {
-            case((&raw mut (*lists).free_tuple_iterators, TUPLE_ITERATOR))
-        } else {
-            // These are their own iterators.
-            require([GENERATOR, ENUMERATE, ZIP].contains(&class))?;
-            self.replace::<1>(case(iterable.owned()));
-            return self.advance(1);
-        };
-        check_can_track(1)?;
-        let iterator = reuse::<Links, SequenceIterator>(list, iterator_class)?;
-        ((*iterator).index, (*iterator).sequence) = (0, iterable.into_object());
-        track(iterator.cast());
-        self.replace::<1>(StackRef(iterator as usize));
-        self.advance(1)
-    }
-
     #[inline(always)]
     unsafe fn start_body(&mut self) -> Option<()> {
         self.advance(units::FOR_ITER)?;
@@ -91,7 +33,7 @@ impl Machine {
 
     /// Jumps past the loop's body and its `END_FOR`.
     #[inline(always)]
-    unsafe fn skip_body(&mut self) -> Option<()> {
+    pub(crate) unsafe fn skip_body(&mut self) -> Option<()> {
         self.advance(units::FOR_ITER + self.argument() + 1)
     }
 
@@ -128,12 +70,99 @@ impl Machine {
         self.start_body()
     }
 
-    /// Runs a step of an iterator that has no instruction of its own. Leaves at its end.
+    /// Runs a step of an iterator that has no instruction of its own.
     #[inline(always)]
     pub(crate) unsafe fn next_of_any(&mut self) -> Option<()> {
-        self.push(next_item(self.top().object())?);
+        let iterator = self.top().object();
+        let Some(item) = next_item(iterator) else {
+            self.release_last(exhaust(iterator)?);
+            return self.skip_body();
+        };
+        self.push(item);
         self.advance(units::FOR_ITER)
     }
+}
+
+/// Ends an iterator that has no further item. Returns the reference that it gives up, which may be null.
+#[inline(always)]
+unsafe fn exhaust(iterator: *mut Object) -> Option<StackRef> {
+    let class = (*iterator).class;
+    let container = if class == ENUMERATE {
+        return case(exhaust_sequence((*iterator.cast::<TupleMaker>()).source));
+    } else if class == ZIP {
+        return case(exhaust_zip(iterator.cast()));
+    } else if is_of_dict(class) {
+        let iterator = iterator.cast::<DictIterator>();
+        require((*iterator).remaining == 0 && next_entry(iterator)?.is_none())?;
+        case((&raw mut (*iterator).dict).cast())
+    } else if class == SET_ITERATOR {
+        let iterator = iterator.cast::<SetIterator>();
+        require((*iterator).remaining == 0 && next_member(iterator)?.is_none())?;
+        case((&raw mut (*iterator).set).cast::<*mut Object>())
+    } else if (*class).next == NEXT_REPETITION {
+        require((*iterator.cast::<Repetition>()).remaining == 0)?;
+        return case(Some(StackRef::NULL));
+    } else {
+        return exhaust_sequence(iterator);
+    };
+    Some(StackRef::taken(container.replace(null_mut())))
+}
+
+#[inline(always)]
+unsafe fn has_ended(iterator: *mut Object) -> Option<bool> {
+    if let Some(range) = exactly::<RangeIterator>(iterator, RANGE_ITERATOR) {
+        return Some((*range).remaining <= 0);
+    }
+    require(is_of_sequence((*iterator).class))?;
+    let iterator = iterator.cast::<SequenceIterator>();
+    require(!(*iterator).sequence.is_null())?;
+    Some((*iterator).index >= length((*iterator).sequence))
+}
+
+#[inline(always)]
+unsafe fn exhaust_sequence(iterator: *mut Object) -> Option<StackRef> {
+    require(has_ended(iterator)?)?;
+    let (class, iterator) = ((*iterator).class, iterator.cast::<SequenceIterator>());
+    if class == RANGE_ITERATOR {
+        return case(Some(StackRef::NULL));
+    } else if class == LIST_ITERATOR {
+        (*iterator).index = usize::MAX;
+    }
+    let sequence = (&raw mut (*iterator).sequence).replace(null_mut());
+    case(Some(StackRef::taken(sequence)))
+}
+
+/// The sources before the one that has ended each lose an item.
+#[inline(always)]
+unsafe fn exhaust_zip(zip: *mut Zip) -> Option<StackRef> {
+    let (result, length) = ((*zip).maker.result, (*zip).maker.number as usize);
+    require((*zip).is_strict == 0)?;
+    let sources = sources_of(zip);
+    let ended = (sources.iter()).position(|it| check_not_ended(*it, length).is_none())?;
+    require(sources.iter().all(|it| (**it).count == 1) && has_ended(sources[ended])?)?;
+    // Otherwise CPython makes a tuple, and frees it again.
+    check_reusable(result, length)?;
+    for (index, &source) in sources[..ended].iter().enumerate() {
+        refill(result, index, case(take(source)));
+    }
+    (*result).hash = -1;
+    exhaust_sequence(sources[ended])
+}
+
+#[inline(always)]
+unsafe fn sources_of<'a>(zip: *mut Zip) -> &'a [*mut Object] {
+    let TupleMaker { source, number, .. } = (*zip).maker;
+    core::slice::from_raw_parts(items_of(source.cast()), number as usize)
+}
+
+#[inline(always)]
+pub(crate) fn is_of_dict(class: *const Type) -> bool {
+    class == DICT_ITEM_ITERATOR || class == DICT_KEY_ITERATOR || class == DICT_VALUE_ITERATOR
+}
+
+#[inline(always)]
+fn is_of_sequence(class: *const Type) -> bool {
+    class == LIST_ITERATOR || class == TUPLE_ITERATOR || class == ASCII_ITERATOR
 }
 
 #[inline(always)]
@@ -147,10 +176,15 @@ pub(crate) unsafe fn next_item(iterator: *mut Object) -> Option<StackRef> {
             2 => case(next_zipped(iterator.cast(), 2)?),
             length => case(next_zipped(iterator.cast(), length)?),
         }
-    } else if [DICT_ITEM_ITERATOR, DICT_KEY_ITERATOR, DICT_VALUE_ITERATOR].contains(&class) {
+    } else if is_of_dict(class) {
         next_of_dict(iterator.cast())?
     } else if class == SET_ITERATOR {
         case(next_of_set(iterator.cast())?)
+    } else if (*class).next == NEXT_REPETITION {
+        let repetition = iterator.cast::<Repetition>();
+        require((*repetition).remaining != 0)?;
+        (*repetition).remaining -= isize::from((*repetition).remaining > 0);
+        case(StackRef::new((*repetition).item))
     } else {
         check_not_ended(iterator, 1)?;
         case(take(iterator))
@@ -159,9 +193,48 @@ pub(crate) unsafe fn next_item(iterator: *mut Object) -> Option<StackRef> {
 
 /// Returns whether an iterator keeps a reference to each item that `next_item` returns, until its next step.
 #[inline(always)]
-pub(crate) fn keeps_items(class: *const Type) -> bool {
-    let of_dicts = [DICT_ITEM_ITERATOR, DICT_KEY_ITERATOR, DICT_VALUE_ITERATOR];
-    [ENUMERATE, ZIP].contains(&class) || of_dicts.contains(&class)
+pub(crate) unsafe fn keeps_items(iterator: *mut Object) -> bool {
+    let class = (*iterator).class;
+    class == ZIP
+        || class == ENUMERATE
+        || is_of_dict(class)
+        || is_of_sequence(class)
+        || class == SET_ITERATOR
+        || (*class).next == NEXT_REPETITION
+}
+
+/// Returns a `source` for each iterator from which a `zip` or an `enumerate` draws, followed by zeros.
+pub(crate) unsafe fn source_kinds(iterator: *mut Object) -> [u8; 4] {
+    let sources = match (*iterator).class {
+        class if class == ZIP => sources_of(iterator.cast()),
+        class if class == ENUMERATE => {
+            core::slice::from_ref(&(*iterator.cast::<TupleMaker>()).source)
+        }
+        _ => &[],
+    };
+    core::array::from_fn(|index| match sources.get(index).map(|it| (**it).class) {
+        None => 0,
+        Some(class) if class == LIST_ITERATOR => source::LIST,
+        Some(class) if class == TUPLE_ITERATOR => source::TUPLE,
+        Some(class) if class == ASCII_ITERATOR => source::ASCII,
+        Some(class) if class == RANGE_ITERATOR => source::RANGE,
+        Some(_) => source::OTHER,
+    })
+}
+
+/// Returns whether `next_item` can be expected to run the steps of an iterator that `keeps_items`.
+pub(crate) unsafe fn has_plain_steps(iterator: *mut Object) -> bool {
+    let (class, maker) = ((*iterator).class, iterator.cast::<TupleMaker>());
+    let is_plain =
+        |it: &*mut Object| (**it).class == RANGE_ITERATOR || is_of_sequence((**it).class);
+    let is_unshared = |result: *mut Tuple| (*result.cast::<Object>()).count == 1;
+    if class == ZIP {
+        sources_of(iterator.cast()).iter().all(is_plain) && is_unshared((*maker).result)
+    } else if class == ENUMERATE {
+        is_plain(&(*maker).source) && is_unshared((*maker).result)
+    } else {
+        class != DICT_ITEM_ITERATOR || is_unshared((*iterator.cast::<DictIterator>()).result)
+    }
 }
 
 #[inline(always)]
@@ -173,15 +246,8 @@ unsafe fn move_on(range: *mut RangeIterator) {
 /// Leaves unless `take` can advance `iterator`, in a step that creates up to `numbers` integers.
 #[inline(always)]
 unsafe fn check_not_ended(iterator: *mut Object, numbers: usize) -> Option<()> {
-    let class = (*iterator).class;
-    if class == RANGE_ITERATOR {
-        require((*free_ints()).length as usize >= numbers)?;
-        return require((*iterator.cast::<RangeIterator>()).remaining > 0);
-    }
-    require(class == LIST_ITERATOR || class == TUPLE_ITERATOR || class == ASCII_ITERATOR)?;
-    let iterator = iterator.cast::<SequenceIterator>();
-    let sequence = (*iterator).sequence;
-    require(!sequence.is_null() && (*iterator).index < length(sequence))
+    require((*iterator).class != RANGE_ITERATOR || (*free_ints()).length as usize >= numbers)?;
+    require(!has_ended(iterator)?)
 }
 
 /// Returns the next item of an iterator that has passed `check_not_ended`.
@@ -209,8 +275,8 @@ unsafe fn take(iterator: *mut Object) -> StackRef {
 /// Leaves unless an iterator would use its `result` again, and that frees only numbers.
 #[inline(always)]
 unsafe fn check_reusable(result: *mut Tuple, length: usize) -> Option<()> {
-    // CPython would make the collector track the tuple again.
-    require((*result.cast::<Object>()).count == 1 && is_tracked(result.cast()))?;
+    require((*result.cast::<Object>()).count == 1)?;
+    check_can_track((!is_tracked(result.cast())).into())?;
     let items = core::slice::from_raw_parts(items_of(result), length);
     for &item in items {
         let count = (*item).count as usize;
@@ -224,7 +290,16 @@ unsafe fn check_reusable(result: *mut Tuple, length: usize) -> Option<()> {
 #[inline(always)]
 unsafe fn refill(result: *mut Tuple, index: usize, item: StackRef) {
     StackRef::taken(items_of(result).add(index).replace(item.object())).release();
+}
+
+/// Returns a new reference to a tuple that has been refilled.
+#[inline(always)]
+unsafe fn recycled(result: *mut Tuple) -> StackRef {
     (*result).hash = -1;
+    if !is_tracked(result.cast()) {
+        track(case(result.cast()));
+    }
+    StackRef::new(result.cast())
 }
 
 #[inline(always)]
@@ -235,7 +310,7 @@ unsafe fn next_numbered(enumerate: *mut TupleMaker) -> Option<StackRef> {
     refill(result, 0, new_compact_int((*enumerate).number)?);
     refill(result, 1, take(source));
     (*enumerate).number += 1;
-    Some(StackRef::new(result.cast()))
+    Some(recycled(result))
 }
 
 #[inline(always)]
@@ -252,41 +327,54 @@ unsafe fn next_zipped(zip: *mut TupleMaker, length: usize) -> Option<StackRef> {
     for (index, &source) in sources.iter().enumerate() {
         refill(result, index, take(source));
     }
-    Some(StackRef::new(result.cast()))
+    Some(recycled(result))
+}
+
+/// Returns the index of the next entry, if there is one. Leaves if the iterator would raise.
+#[inline(always)]
+unsafe fn next_entry(iterator: *mut DictIterator) -> Option<Option<usize>> {
+    let dict = (*iterator).dict;
+    require(!dict.is_null() && (*dict).split_values.is_null())?;
+    require((*dict).length == (*iterator).expected_length)?;
+    let keys = (*dict).keys;
+    let has_value = |index: &usize| !(*entry_at(keys, *index)).value.is_null();
+    Some(((*iterator).index..(*keys).used_entries).find(has_value))
 }
 
 #[inline(always)]
-unsafe fn next_of_dict(iterator: *mut DictIterator) -> Option<StackRef> {
-    let (class, dict) = ((*iterator.cast::<Object>()).class, (*iterator).dict);
-    require(!dict.is_null() && (*dict).split_values.is_null())?;
-    require((*dict).length == (*iterator).expected_length && (*iterator).remaining > 0)?;
-    let keys = (*dict).keys;
-    let has_value = |index: &usize| !(*entry_at(keys, *index)).value.is_null();
-    let index = ((*iterator).index..(*keys).used_entries).find(has_value)?;
-    let entry = entry_at(keys, index);
+pub(crate) unsafe fn next_of_dict(iterator: *mut DictIterator) -> Option<StackRef> {
+    let class = (*iterator.cast::<Object>()).class;
+    require((*iterator).remaining > 0)?;
+    let index = next_entry(iterator)??;
+    let entry = entry_at((*(*iterator).dict).keys, index);
     let item = if class == DICT_KEY_ITERATOR {
-        case((*entry).key)
+        case(StackRef::new((*entry).key))
     } else if class == DICT_VALUE_ITERATOR {
-        case((*entry).value)
+        case(StackRef::new((*entry).value))
     } else {
         let result = (*iterator).result;
         check_reusable(result, 2)?;
         refill(result, 0, StackRef::new((*entry).key));
         refill(result, 1, StackRef::new((*entry).value));
-        case(result.cast())
+        case(recycled(result))
     };
     (*iterator).index = index + 1;
     (*iterator).remaining -= 1;
-    Some(StackRef::new(item))
+    Some(item)
+}
+
+/// Like `next_entry`.
+#[inline(always)]
+unsafe fn next_member(iterator: *mut SetIterator) -> Option<Option<usize>> {
+    let set = (*iterator).set;
+    require(!set.is_null() && (*set).length == (*iterator).expected_length)?;
+    Some(((*iterator).index..(*set).mask + 1).find(|it| is_used((*set).table.add(*it))))
 }
 
 #[inline(always)]
-unsafe fn next_of_set(iterator: *mut SetIterator) -> Option<StackRef> {
-    let set = (*iterator).set;
-    require(!set.is_null() && (*iterator).remaining > 0)?;
-    require((*set).length == (*iterator).expected_length)?;
-    let mut indices = (*iterator).index..(*set).mask + 1;
-    let index = indices.find(|it| is_used((*set).table.add(*it)))?;
+pub(crate) unsafe fn next_of_set(iterator: *mut SetIterator) -> Option<StackRef> {
+    require((*iterator).remaining > 0)?;
+    let (set, index) = ((*iterator).set, next_member(iterator)??);
     (*iterator).index = index + 1;
     (*iterator).remaining -= 1;
     Some(StackRef::new((*(*set).table.add(index)).key))

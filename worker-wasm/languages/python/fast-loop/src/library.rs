@@ -5,7 +5,7 @@
 use crate::coverage::case;
 use crate::cpython::{
     BUILTIN_FUNCTION, BUILTIN_METHOD, BuiltinFunction, COMPLEX, Complex, Descriptor, LIST, List,
-    Object, StackRef, cos, definitions, exp, genrand_uint32, hypot, log, sin, tanh,
+    Object, StackRef, cos, definitions, exp, genrand_uint32, hypot, log, log2, sin, tanh,
 };
 use crate::free_lists::{free_floats, free_ints};
 use crate::hash_tables::{add_to_set, find_in_dict};
@@ -54,6 +54,9 @@ impl Machine {
             (definitions::SET_ADD, 1) => {
                 add_to_set(receiver.cast(), first)?;
                 case(StackRef::none())
+            }
+            (definitions::DICT_ITEMS | definitions::DICT_KEYS | definitions::DICT_VALUES, 0) => {
+                return self.start_view(definition, receiver);
             }
             (definitions::LIST_POP, 0) => case(pop(receiver)?),
             (definitions::RANDOM_FLOAT, 0) => case(random_float(receiver)?),
@@ -119,7 +122,12 @@ pub(crate) unsafe fn random_fraction(generator: *mut Object) -> f64 {
 unsafe fn random_bits(generator: *mut Object, count: *mut Object) -> Option<StackRef> {
     let count = compact_int(count).filter(|it| (1..=32).contains(it))?;
     require((*free_ints()).length > 0)?;
-    new_int((genrand_uint32(generator) >> (32 - count)).into())
+    new_int(random_word(generator, count.cast_unsigned()).into())
+}
+
+#[inline(always)]
+pub(crate) unsafe fn random_word(generator: *mut Object, bits: u32) -> u32 {
+    genrand_uint32(generator) >> (u32::BITS - bits)
 }
 
 #[inline(always)]
@@ -148,6 +156,7 @@ pub(crate) unsafe fn of_real(definition: usize, argument: f64) -> Option<f64> {
         definitions::COS => case(cos(argument)),
         definitions::EXP => case(exp(argument)),
         definitions::LOG => case(log(argument)),
+        definitions::LOG2 => case(log2(argument)),
         definitions::SIN => case(sin(argument)),
         definitions::TANH => case(tanh(argument)),
         _ => return None,

@@ -5,7 +5,11 @@
 use core::ptr::null_mut;
 
 use crate::cpython::{Code, CodeUnit, Frame, Object, StackRef, Thread};
+use crate::opcodes::EXTENDED_ARG;
 use crate::references::{items_of, require};
+
+/// Whether the present step is one of the compiler's driver.
+pub(crate) static mut IS_OBSERVING: bool = false;
 
 /// The stack's slots around its end.
 ///
@@ -72,6 +76,14 @@ impl Machine {
         outcome
     }
 
+    /// Moves from any `EXTENDED_ARG` to the instruction that it extends.
+    #[inline(always)]
+    pub(crate) unsafe fn skip_prefixes(&mut self) {
+        while self.opcode() == EXTENDED_ARG {
+            (self.extension, self.next) = (self.argument() << u8::BITS, self.next.add(1));
+        }
+    }
+
     #[inline(always)]
     pub(crate) unsafe fn opcode(&self) -> u8 {
         (*self.next).opcode
@@ -93,9 +105,13 @@ impl Machine {
     pub(crate) unsafe fn advance(&mut self, units: usize) -> Option<()> {
         // A tracer compares the next instruction's line with this one's.
         (*self.frame).instruction = self.next;
-        self.next = self.next.add(units);
-        self.extension = 0;
+        self.jump_to(self.next.add(units));
         Some(())
+    }
+
+    #[inline(always)]
+    pub(crate) fn jump_to(&mut self, next: *mut CodeUnit) {
+        (self.next, self.extension) = (next, 0);
     }
 
     /// Runs the next instruction without a dispatch if it has this opcode. That pays only for its usual successor.
@@ -113,16 +129,17 @@ impl Machine {
     }
 
     /// Runs an instruction that is not specialised, and counts that as CPython does. Leaves when CPython would try to
-    /// specialise it.
+    /// specialise it, unless compiled code has asked for the step.
     #[inline(always)]
     pub(crate) unsafe fn adaptively(
         &mut self,
         run: impl FnOnce(&mut Self) -> Option<()>,
     ) -> Option<()> {
         let counter = self.next.add(1).cast::<u16>();
-        require(*counter >> BACKOFF_BITS != 0)?;
+        let is_due = *counter >> BACKOFF_BITS == 0;
+        require(!is_due || self.is_stepping && !IS_OBSERVING)?;
         run(self)?;
-        *counter -= 1 << BACKOFF_BITS;
+        *counter -= u16::from(!is_due) << BACKOFF_BITS;
         Some(())
     }
 

@@ -3,26 +3,42 @@
 //!
 //! Every decision follows from counts in Python's memory. So it is the same on every engine, and an image includes it.
 
+use core::mem::offset_of;
 use core::ptr::{NonNull, null_mut};
 
-use crate::budget::{ALLOWANCE, MAX_BALANCE, cost, is_leaf, required_gain};
+use crate::branches::get_pause_countdown;
 use crate::coverage::case;
-use crate::cpython::{Code, CodeUnit, PyMem_RawCalloc, PyMem_RawFree};
-use crate::feedback::{Feedback, Gain, MAX_CODE_UNITS, MAX_FRAME_WORDS, Site};
+use crate::cpython::{Code, CodeUnit, Frame, PyMem_RawCalloc, PyMem_RawFree, Thread};
+use crate::feedback::{Feedback, HAS_RECORD, MAX_CODE_UNITS, MAX_FRAME_WORDS, Room, Site};
 use crate::references::require;
 use crate::reserve::fill_reserve;
 
-/// The code units after which code is first observed, which take a few milliseconds.
-const THRESHOLD: i32 = 2_000_000;
+/// Nobody knows how long code will go on running, so it is compiled once it has run for about as long as that takes:
+/// for so many code units, and then for `UNITS_PER_UNIT` more for each of its own.
+const THRESHOLD: i32 = 600_000;
+const UNITS_PER_UNIT: i32 = 8_000;
 /// The instructions that are observed before the first compilation.
-const OBSERVATIONS: u32 = 4_000;
-/// The lowest bits of `Code::heat` count the tries that have failed, up to their maximum. The others count code units.
+const OBSERVATIONS: u32 = 1_500;
+/// Before a later one, so many more are observed for each code unit.
+const OBSERVATIONS_PER_UNIT: u32 = 8;
+/// The lowest bits of `Code::heat` count how often the code has reached the threshold, up to their maximum. The others
+/// count code units.
 const TRY_BITS: u32 = 2;
 const MAX_TRIES: i32 = (1 << TRY_BITS) - 1;
-/// Each try needs so many times the code units of the one before.
-const BACKOFF: i32 = 4;
+/// The second try needs so many times the code units of the first, and each later one `MAX_WAIT`.
+const BACKOFF: i32 = 32;
+/// The longest wait, in code units, that `Code::heat` can hold.
+const MAX_WAIT: i32 = 1 << 28;
+/// A cold function makes its compiled caller stop, which takes as long as so many code units.
+const STOP_HEAT: usize = 150;
+/// An entry through the driver takes as long as so many instructions of the fast loop, with the stop before it.
+const ENTRY_COST: i32 = 24;
+/// A compiled function may lose the time of so many instructions, which is a few milliseconds.
+const ALLOWANCE: i32 = 1 << 20;
 /// An instruction gets a strike if its guards have failed this often when its code is compiled again.
 const STRIKE_FAILURES: u8 = 16;
+/// Further strikes would change nothing.
+const MAX_STRIKES: u8 = 4;
 
 /// Longer functions are never inlined.
 const MAX_INLINED_UNITS: usize = 160;
@@ -31,9 +47,6 @@ const MAX_INLINED_UNITS: usize = 160;
 const SLOTS: usize = 2048;
 /// The limit for all modules together. An engine's machine code takes several times as much.
 const MAX_MODULE_BYTES: usize = 8 << 20;
-
-/// `Code::heat` from which the other bits are a quarter of a record's address.
-const HAS_RECORD: i32 = 1 << 30;
 
 struct Compiler {
     is_on: bool,
@@ -64,7 +77,19 @@ static mut COMPILER: Compiler = Compiler {
 // The linker replaces this with an indirect call through the table of compiled code.
 #[link(wasm_import_module = "linker")]
 unsafe extern "C" {
-    pub(crate) fn call_compiled(first: usize, second: usize, third: usize, slot: usize) -> usize;
+    fn call_compiled(
+        first: usize,
+        second: usize,
+        entry: usize,
+        room: Room,
+        extra: usize,
+        slot: usize,
+    ) -> usize;
+}
+
+/// Calls `replace` of `compiler.js`.
+unsafe fn replace_function(feedback: *mut Feedback, slot: usize) -> usize {
+    call_compiled(feedback.addr(), slot, 0, Room::FULL, 0, 0)
 }
 
 #[link(wasm_import_module = "replaced")]
@@ -75,12 +100,14 @@ unsafe extern "C" {
 
 #[repr(C)]
 pub(crate) struct Record {
-    /// The table slot of the compiled function, or zero.
-    pub(crate) slot: usize,
     module_bytes: usize,
-    compilations: u32,
+    /// The `summary` of the feedback at the last compilation.
+    summary: u32,
     /// The instructions to observe before the next compilation.
     remaining: u32,
+    /// What is left of `ALLOWANCE`, and the countdown to the next pause when that was last changed.
+    balance: i32,
+    countdown: u32,
     /// The heat that the code had before this record took its place.
     heat: i32,
     next: *mut Self,
@@ -129,20 +156,57 @@ pub(crate) unsafe fn record_of(code: *mut Code) -> Option<*mut Record> {
     }
 }
 
+/// Returns the record of compiled code, and its entry at an instruction if there is one.
+#[inline(always)]
+pub(crate) unsafe fn entry_of(code: *mut Code, at: *mut CodeUnit) -> Option<(*mut Record, u16)> {
+    require((*code).heat >= HAS_RECORD)?;
+    let record = stored_record(code);
+    let entry = (*Record::site(record, code, at)).entry;
+    require(entry != Site::NO_ENTRY)?;
+    Some((record, entry))
+}
+
+/// Returns the record of code that has a compiled function.
+#[inline(always)]
+pub(crate) unsafe fn compiled_record(code: *mut Code) -> Option<*mut Record> {
+    require((*code).heat >= HAS_RECORD && COMPILER.is_on)?;
+    Some(stored_record(code)).filter(|it| (**it).feedback.slot != 0)
+}
+
+/// Hastens the compilation of code that a compiled function has called.
+#[inline(always)]
+pub(crate) unsafe fn want_compiled(code: *mut Code) {
+    if !is_hot(code) {
+        add_heat(code, STOP_HEAT);
+    }
+}
+
+/// Notes that a generator of this code is being summed.
+#[inline(always)]
+pub(crate) unsafe fn note_sum(code: *mut Code) {
+    if (*code).heat >= HAS_RECORD {
+        (*stored_record(code)).feedback.feeds_sum = true;
+    }
+}
+
 #[inline(always)]
 unsafe fn stored_record(code: *mut Code) -> *mut Record {
-    (((*code).heat as usize) << 2) as *mut Record
+    ((((*code).heat as usize) << 2) - offset_of!(Record, feedback)) as *mut Record
 }
 
 /// Compiled code would skip the events of a tracer.
 #[inline(always)]
-unsafe fn may_compile(code: *mut Code) -> bool {
+pub(crate) unsafe fn may_compile(code: *mut Code) -> bool {
     let monitoring = (*code).monitoring;
     COMPILER.is_on && (monitoring.is_null() || (*monitoring).has_no_tools())
 }
 
 #[inline(never)]
 unsafe fn create_or_discard(code: *mut Code) -> Option<*mut Record> {
+    if (*code).heat < HAS_RECORD && (*code).heat & MAX_TRIES == 0 && !COMPILER.is_forced {
+        postpone(code, 1);
+        return None;
+    }
     let record = create(code);
     if record.is_none() {
         discard(code);
@@ -156,9 +220,10 @@ unsafe fn create(code: *mut Code) -> Option<*mut Record> {
     let bytes = size_of::<Record>() + (*code).units * size_of::<Site>();
     let record = NonNull::new(PyMem_RawCalloc(1, bytes).cast::<Record>())?.as_ptr();
     (*record).next = (&raw mut COMPILER.records).replace(record);
-    (*record).remaining = COMPILER.observations;
+    ((*record).remaining, (*record).balance) = (COMPILER.observations, ALLOWANCE);
+    (*record).feedback.is_forced = COMPILER.is_forced;
     ((*record).heat, (*record).feedback.code) = ((*code).heat, code.addr());
-    (*code).heat = HAS_RECORD | (record as usize >> 2) as i32;
+    (*code).heat = HAS_RECORD | ((&raw mut (*record).feedback).addr() >> 2) as i32;
     Some(record)
 }
 
@@ -191,14 +256,19 @@ unsafe extern "C" fn find_callee(version: u32) -> *mut Feedback {
     null_mut()
 }
 
+/// Returns whether a function has needed no other frame, apart from its return.
+fn is_leaf(sites: &[Site]) -> bool {
+    sites.iter().filter(|it| it.switches_frames).count() == 1
+}
+
 /// Frees the record and the compiled function, if there are any, and makes the code cold.
 #[inline(never)]
 unsafe fn discard(code: *mut Code) {
     if (*code).heat >= HAS_RECORD {
         let record = stored_record(code);
-        if (*record).slot != 0 {
-            call_compiled(0, (*record).slot, 0, 0);
-            *slot_in_use((*record).slot) = false;
+        if (*record).feedback.slot != 0 {
+            replace_function(null_mut(), (*record).feedback.slot);
+            *slot_in_use((*record).feedback.slot) = false;
             COMPILER.module_bytes -= (*record).module_bytes;
         }
         let mut link = &raw mut COMPILER.records;
@@ -241,20 +311,41 @@ impl Record {
     #[inline(always)]
     pub(crate) unsafe fn count_observation(record: *mut Self) -> Option<()> {
         (*record).remaining = (*record).remaining.checked_sub(1)?;
-        Self::book(record, Gain::Observation);
         Some(())
     }
 
+    /// Counts an entry through the driver. Returns `None` if such entries have cost more than the function has gained.
+    ///
+    /// All calls and backward jumps since the last one count as the function's own, so it errs in its favour.
     #[inline(always)]
-    pub(crate) unsafe fn book(record: *mut Self, gain: Gain) {
-        let balance = &raw mut (*record).feedback.balance;
-        *balance = (*balance).wrapping_add(gain as i32).min(MAX_BALANCE);
+    pub(crate) unsafe fn count_entry(record: *mut Self) -> Option<()> {
+        let (it, countdown) = (&mut *record, get_pause_countdown());
+        let ticks = core::mem::replace(&mut it.countdown, countdown).abs_diff(countdown);
+        let gain = ticks.min(u8::MAX.into()) as i32 * i32::from(it.feedback.gain);
+        it.balance = ALLOWANCE.min(it.balance + gain - ENTRY_COST).max(0);
+        require(it.balance > 0 || COMPILER.is_forced)
     }
 
-    /// Returns whether the compiled function has lost more time than it may.
+    /// Runs the compiled function. `extra` is a generator's `Sink`, or the arguments of a direct call.
+    ///
+    /// Foreign code may free the record meanwhile, which the function does not need. The engine keeps it until it returns.
     #[inline(always)]
-    pub(crate) unsafe fn is_losing(record: *mut Self) -> bool {
-        (*record).feedback.balance < 0 && !COMPILER.is_forced
+    pub(crate) unsafe fn run(
+        record: *mut Self,
+        thread: *mut Thread,
+        frame: *mut Frame,
+        entry: usize,
+        room: Room,
+        extra: usize,
+    ) -> usize {
+        call_compiled(
+            thread.addr(),
+            frame.addr(),
+            entry,
+            room,
+            extra,
+            (*record).feedback.slot,
+        )
     }
 }
 
@@ -274,53 +365,63 @@ pub(crate) unsafe fn compile(code: *mut Code) {
 /// Makes code that has a record cold, for longer than the last time.
 #[inline(never)]
 pub(crate) unsafe fn give_up(code: *mut Code) {
-    let tries = (((*stored_record(code)).heat & MAX_TRIES) + 1).min(MAX_TRIES);
+    let tries = ((*stored_record(code)).heat & MAX_TRIES).max(1) + 1;
     discard(code);
-    (*code).heat = COMPILER.threshold - heat_before_try(tries) + tries;
+    postpone(code, tries.min(MAX_TRIES));
 }
 
-unsafe fn heat_before_try(failed_tries: i32) -> i32 {
-    COMPILER.threshold * BACKOFF.pow(failed_tries.cast_unsigned())
-}
-
-/// Tells the translator how much the code must gain, unless its earlier function has paid for the next.
-unsafe fn set_budget(record: *mut Record, sites: &[Site]) -> Option<()> {
-    let feedback = &raw mut (*record).feedback;
-    let cost = cost(sites, COMPILER.slots.is_null());
-    let surplus = (*feedback).balance.saturating_sub(cost);
-    let units = heat_before_try((*record).heat & MAX_TRIES) >> TRY_BITS;
-    (*feedback).required_gain = match COMPILER.is_forced || surplus > ALLOWANCE {
-        true => i32::MIN,
-        false => required_gain(sites, cost, units, |it| !find_callee(it).is_null())?,
+/// Makes code cold until its next try.
+unsafe fn postpone(code: *mut Code, tries: i32) {
+    let units = match COMPILER.is_forced {
+        true => COMPILER.threshold,
+        false => (*code).units.min(MAX_CODE_UNITS) as i32 * UNITS_PER_UNIT,
     };
-    (*feedback).balance = surplus.max(ALLOWANCE);
-    Some(())
+    let wait = match tries {
+        1 => units,
+        2 => units.saturating_mul(BACKOFF).min(MAX_WAIT),
+        _ => MAX_WAIT,
+    };
+    (*code).heat = COMPILER.threshold - (wait << TRY_BITS) + tries;
+}
+
+/// Gives strikes, and returns a number that changes with whatever could give an instruction another form.
+fn summary(sites: &mut [Site]) -> u32 {
+    let mut summary = 0_u32;
+    for site in sites {
+        let has_failed = core::mem::take(&mut site.failures) >= STRIKE_FAILURES;
+        site.strikes = MAX_STRIKES.min(site.strikes + u8::from(has_failed));
+        let facts = [site.runs > 0, site.needs_entry(), site.often_leaves()];
+        let facts = facts
+            .into_iter()
+            .fold(site.strikes, |all, it| all * 2 + u8::from(it));
+        summary = summary.wrapping_mul(131).wrapping_add(facts.into());
+    }
+    summary
 }
 
 unsafe fn install(code: *mut Code, record: *mut Record) -> Option<()> {
+    let more = (*code).units as u32 * OBSERVATIONS_PER_UNIT * u32::from(!COMPILER.is_forced);
+    (*record).remaining = COMPILER.patience + more;
     let sites = Record::all_sites(record);
-    set_budget(record, sites)?;
+    let summary = summary(sites);
+    if (&raw mut (*record).summary).replace(summary) == summary && (*record).feedback.slot != 0 {
+        return case(Some(()));
+    }
     if COMPILER.slots.is_null() {
         COMPILER.slots = NonNull::new(PyMem_RawCalloc(SLOTS, 1))?.as_ptr().cast();
     }
     fill_reserve()?;
-    if (*record).slot == 0 {
-        (*record).slot = (1..SLOTS).find(|it| !*slot_in_use(*it))?;
-        *slot_in_use((*record).slot) = true;
+    if (*record).feedback.slot == 0 {
+        (*record).feedback.slot = (1..SLOTS).find(|it| !*slot_in_use(*it))?;
+        *slot_in_use((*record).feedback.slot) = true;
     }
     for site in sites {
-        let has_failed = site.failures >= STRIKE_FAILURES;
-        site.strikes = site.strikes.saturating_add(has_failed.into());
-        (site.entry, site.failures) = (Site::NO_ENTRY, 0);
+        site.entry = Site::NO_ENTRY;
     }
     require(COMPILER.module_bytes < MAX_MODULE_BYTES)?;
-    let bytes = call_compiled((&raw mut (*record).feedback).addr(), (*record).slot, 0, 0);
+    let bytes = replace_function(&raw mut (*record).feedback, (*record).feedback.slot);
     require(bytes != 0)?;
     COMPILER.module_bytes = COMPILER.module_bytes - (*record).module_bytes + bytes;
     (*record).module_bytes = bytes;
-    (*record).compilations += 1;
-    // Another compilation takes longer for more code, and is less likely to help after several.
-    let factor = (*record).compilations * (4 + (*code).units as u32 / 128);
-    (*record).remaining = COMPILER.patience.saturating_mul(factor);
     case(Some(()))
 }

@@ -4,7 +4,8 @@
 //! then `release`. `Machine::release_last` needs no check.
 
 use crate::cpython::{
-    FALSE, FLOAT, FreeList, IMMORTAL, INT, Int, NONE, Object, Prefix, StackRef, TRUE, Tuple, Type,
+    _Py_Dealloc, FALSE, FLOAT, FreeList, IMMORTAL, INT, Int, NONE, Object, Prefix, StackRef, TRUE,
+    Tuple, Type,
 };
 use crate::free_lists::{free_floats, free_ints};
 
@@ -151,6 +152,17 @@ impl StackRef {
     pub(crate) unsafe fn release_shared(self) {
         if self.is_counted() {
             (*self.counted()).count -= 1;
+        }
+    }
+
+    /// Gives up any reference. That can run foreign code.
+    #[inline(always)]
+    pub(crate) unsafe fn close(self) {
+        if self.is_counted() {
+            (*self.counted()).count -= 1;
+            if (*self.counted()).count == 0 {
+                _Py_Dealloc(self.counted());
+            }
         }
     }
 

@@ -1,4 +1,4 @@
-//! The functions that compiled code and its translator import. The linker exports each `compiled_NAME` from Pyodide.
+//! The functions without foreign code that compiled code and its translator import. The linker exports each `compiled_NAME` from Pyodide.
 //!
 //! Variables may be unboxed while they run. So none of them may run Python code, read a variable that can hold a
 //! number, raise an exception or ask for a collection.
@@ -7,37 +7,29 @@ use core::ptr::null_mut;
 
 use crate::arithmetic::of_reals_with_library;
 use crate::branches::set_pause_countdown;
+use crate::collector::{check_can_track, track};
 use crate::comparisons::equal_strings;
 use crate::containers::{self, value_in_dict};
 use crate::coverage::case;
 use crate::cpython::{
-    CodeUnit, FLOAT, Float, Frame, FreeList, INT, Int, LIST, Object, PyObject_Malloc, STR,
-    StackRef, Thread, Type, definitions, interpreter,
+    CodeUnit, DictIterator, FLOAT, Float, Frame, FreeList, INT, Int, LIST, Object, PyObject_Malloc,
+    STR, SetIterator, StackRef, Thread, Type, definitions, interpreter,
 };
 use crate::deallocation::{free_directly, free_leaf};
 use crate::dispatch;
-use crate::feedback::Site;
+use crate::feedback::{Feedback, Site, exit};
 use crate::free_lists::free_floats;
 use crate::iteration::{self, keeps_items};
-use crate::library::{of_real, random_fraction, resolve};
+use crate::library::{of_real, random_fraction, random_word, resolve};
 use crate::machine::Machine;
 use crate::numbers::{self, write_int};
 use crate::records::switch;
 use crate::references::{exactly, require};
 use crate::reserve::take_reserved_number;
 use crate::sequences;
+use crate::stops::{STOP, go_on, stop};
 
-pub(crate) struct Step {
-    pub(crate) is_done: bool,
-    pub(crate) next: *mut CodeUnit,
-    /// An object that the driver must free once the frame is complete, or null.
-    pub(crate) dying: *mut Object,
-}
-
-pub(crate) static mut LAST_STEP: Step = unsafe { core::mem::zeroed() };
-
-/// Runs one instruction of the loop that stays within its frame, and describes the outcome in `LAST_STEP`. Returns the
-/// next instruction if compiled code may continue, and otherwise null.
+/// Runs one instruction of the loop that stays within its frame. Returns the next one, or null after it has left a note.
 #[unsafe(export_name = "compiled_step")]
 #[inline(never)]
 pub(crate) unsafe extern "C" fn step(
@@ -53,17 +45,23 @@ pub(crate) unsafe extern "C" fn step(
         if !is_done && machine.balance_free_lists().is_some() {
             continue;
         }
-        (*frame).stack_end = machine.stack_end();
-        (LAST_STEP.is_done, LAST_STEP.next) = (is_done, machine.next);
-        if !machine.dying.is_null() {
-            free_or_defer(machine.dying);
+        if is_done {
+            return end_step(&machine);
         }
-        let may_continue = is_done && LAST_STEP.dying.is_null();
-        return if may_continue {
-            machine.next
-        } else {
-            null_mut()
-        };
+        (*frame).stack_end = stack_end;
+        return stop(exit::FAILED_GUARD, next);
+    }
+}
+
+#[inline(always)]
+pub(crate) unsafe fn end_step(machine: &Machine) -> *mut CodeUnit {
+    (*machine.frame).stack_end = machine.stack_end();
+    if !machine.dying.is_null() {
+        free_or_defer(machine.dying);
+    }
+    match STOP.dying.is_null() {
+        true => go_on(machine.next),
+        false => stop(exit::AFTER_STEP, machine.next),
     }
 }
 
@@ -71,7 +69,7 @@ pub(crate) unsafe extern "C" fn step(
 #[inline(always)]
 pub(crate) unsafe fn free_or_defer(dying: *mut Object) {
     if free_directly(dying).is_none() {
-        LAST_STEP.dying = dying;
+        STOP.dying = dying;
     }
 }
 
@@ -157,6 +155,23 @@ unsafe extern "C" fn store_float(slot: *mut *mut Object, value: f64) -> bool {
     case(replace(slot, || new_float(value).object())).is_some()
 }
 
+/// Lets the collector track an object again, unless CPython would then ask for a collection.
+#[unsafe(export_name = "compiled_track")]
+unsafe extern "C" fn track_again(object: *mut Object) -> bool {
+    case(check_can_track(1).map(|()| track(object))).is_some()
+}
+
+/// Calls `random.Random.getrandbits`. Returns -1 for any other callable, and for more than 32 bits.
+#[unsafe(export_name = "compiled_random_bits")]
+unsafe extern "C" fn random_bits(callable: StackRef, owner: StackRef, count: i64) -> i64 {
+    match resolve(callable, owner) {
+        Some((definitions::RANDOM_BITS, generator)) if (1..=32).contains(&count) => {
+            case(random_word(generator, count as u32)).into()
+        }
+        _ => case(-1),
+    }
+}
+
 /// Applies `**` or `%`. Returns NaN where the loop would leave.
 #[unsafe(export_name = "compiled_real_operator")]
 unsafe extern "C" fn real_operator(left: f64, right: f64, operator: usize) -> f64 {
@@ -206,13 +221,29 @@ unsafe extern "C" fn are_equal_strings(left: StackRef, right: StackRef) -> *mut 
 
 #[unsafe(export_name = "compiled_next_item")]
 unsafe extern "C" fn next_item(iterator: *mut Object) -> *mut Object {
-    if keeps_items((*iterator).class)
-        && let Some(item) = iteration::next_item(iterator)
-    {
-        case(item).release_shared();
-        return item.object();
-    }
-    case(null_mut())
+    case(kept(
+        keeps_items(iterator)
+            .then(|| iteration::next_item(iterator))
+            .flatten(),
+    ))
+}
+
+#[unsafe(export_name = "compiled_next_of_dict")]
+unsafe extern "C" fn next_of_dict(iterator: *mut DictIterator) -> *mut Object {
+    case(kept(iteration::next_of_dict(iterator)))
+}
+
+#[unsafe(export_name = "compiled_next_of_set")]
+unsafe extern "C" fn next_of_set(iterator: *mut SetIterator) -> *mut Object {
+    case(kept(iteration::next_of_set(iterator)))
+}
+
+#[inline(always)]
+unsafe fn kept(item: Option<StackRef>) -> *mut Object {
+    item.map_or(null_mut(), |it| {
+        it.release_shared();
+        it.object()
+    })
 }
 
 #[inline(always)]
@@ -229,4 +260,9 @@ unsafe extern "C" fn read(address: *const u32) -> u32 {
 #[unsafe(export_name = "compiled_set_entry")]
 unsafe extern "C" fn set_entry(site: *mut Site, entry: u32) {
     (*site).entry = entry as u16;
+}
+
+#[unsafe(export_name = "compiled_set_gain")]
+unsafe extern "C" fn set_gain(feedback: *mut Feedback, gain: u32) {
+    (*feedback).gain = gain.try_into().unwrap_or(u16::MAX);
 }

@@ -1,7 +1,7 @@
 //! Instructions on strings of ASCII characters.
 
 use crate::coverage::case;
-use crate::cpython::{Object, RUNTIME, STR, StackRef, Str};
+use crate::cpython::{Character, Object, RUNTIME, STR, StackRef, Str};
 use crate::creation::new_ascii;
 use crate::machine::Machine;
 use crate::numbers::index;
@@ -20,7 +20,7 @@ pub(crate) unsafe fn ascii<'a>(object: *mut Object) -> Option<&'a [u8]> {
 /// Returns the shared string of one ASCII character.
 #[inline(always)]
 pub(crate) unsafe fn character(code: u8) -> *mut Object {
-    let first = (&raw mut (*RUNTIME).characters).cast::<[u32; 6]>();
+    let first = (&raw mut (*RUNTIME).characters).cast::<Character>();
     first.add(code.into()).cast()
 }
 

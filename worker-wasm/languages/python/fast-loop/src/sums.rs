@@ -6,9 +6,14 @@
 use core::ffi::c_char;
 use core::ptr::{null, null_mut};
 
-use crate::cpython::{BOOL, COMPLEX, FLOAT, INT, Object, Tuple};
-use crate::numbers::compact_int;
-use crate::references::items_of;
+use crate::cpython::api::{PyErr_Clear, PyErr_ExceptionMatches};
+use crate::cpython::{
+    BOOL, COMPLEX, FLOAT, GENERATOR, Generator, INT, Object, STOP_ITERATION, StackRef, Tuple, Type,
+};
+use crate::entry::resume;
+use crate::numbers::{compact_int, float};
+use crate::records::note_sum;
+use crate::references::{exactly, items_of};
 
 #[link(wasm_import_module = "replaced")]
 unsafe extern "C" {
@@ -25,6 +30,8 @@ unsafe extern "C" {
 unsafe extern "C" {
     fn Py_DecRef(object: *mut Object);
     fn PyErr_Occurred() -> *mut Object;
+    fn PyFloat_FromDouble(value: f64) -> *mut Object;
+    fn PyLong_AsDouble(number: *mut Object) -> f64;
     fn PyIter_Next(iterator: *mut Object) -> *mut Object;
     fn PyLong_AsLongLongAndOverflow(number: *mut Object, overflow: *mut i32) -> i64;
     fn PyLong_FromLongLong(value: i64) -> *mut Object;
@@ -63,39 +70,128 @@ unsafe extern "C" fn sum(
     if iterator.is_null() {
         return iterator;
     }
-    let total = add_integers(module, start, iterator);
+    let total = add_numbers(module, start, iterator);
     Py_DecRef(iterator);
     total
 }
 
-unsafe fn add_integers(module: *mut Object, mut total: i64, iterator: *mut Object) -> *mut Object {
-    loop {
-        let item = PyIter_Next(iterator);
-        if item.is_null() {
-            let has_ended = PyErr_Occurred().is_null();
-            return if has_ended {
-                PyLong_FromLongLong(total)
-            } else {
-                null_mut()
-            };
-        }
-        let is_integer = (*item).class == INT || (*item).class == BOOL;
-        let value = is_integer.then(|| long(item)).flatten();
-        match value.and_then(|it| total.checked_add(it)) {
-            Some(next) => total = next,
-            None => return add_rest(module, add(PyLong_FromLongLong(total), item), iterator),
-        }
-        Py_DecRef(item);
+/// A total of integers or of floats. A compiled generator adds its numbers itself, instead of yielding them.
+#[repr(C)]
+struct Sink {
+    has_floats: bool,
+    integer: i64,
+    float: f64,
+    /// The sum of the rounding errors of `float` (Neumaier, 1974).
+    error: f64,
+}
+
+/// Adds an integer, unless `sink` is null or the total would overflow.
+#[unsafe(export_name = "compiled_feed_int")]
+unsafe extern "C" fn feed_int(sink: *mut Sink, value: i64) -> bool {
+    match sink.as_mut() {
+        Some(it) if !it.has_floats => (it.integer.checked_add(value)).is_some_and(|total| {
+            it.integer = total;
+            true
+        }),
+        _ => feed_float(sink, value as f64),
     }
 }
 
-/// Releases `total`, which is null after an error.
+/// Adds a float, unless `sink` is null or has had none yet.
+#[unsafe(export_name = "compiled_feed_float")]
+unsafe extern "C" fn feed_float(sink: *mut Sink, value: f64) -> bool {
+    let Some(it) = sink.as_mut().filter(|it| it.has_floats) else {
+        return false;
+    };
+    let total = it.float + value;
+    it.error += match it.float.abs() >= value.abs() {
+        true => it.float - total + value,
+        false => value - total + it.float,
+    };
+    it.float = total;
+    true
+}
+
+impl Sink {
+    /// Returns a new reference, or null after an error.
+    unsafe fn total(&self) -> *mut Object {
+        match self.has_floats {
+            false => PyLong_FromLongLong(self.integer),
+            // An error that is not finite would turn an infinite total into NaN.
+            true if self.error == 0.0 || !self.error.is_finite() => PyFloat_FromDouble(self.float),
+            true => PyFloat_FromDouble(self.float + self.error),
+        }
+    }
+}
+
+/// A generator turns a `StopIteration` from its body into another error, and so has one only for a result.
+#[inline(always)]
+unsafe fn next_item(iterator: *mut Object, sink: *mut Sink) -> *mut Object {
+    let Some(generator) = exactly::<Generator>(iterator, GENERATOR) else {
+        return PyIter_Next(iterator);
+    };
+    note_sum((*generator).frame.code.object().cast());
+    let item = resume(generator, sink.cast());
+    if item.is_null() && !PyErr_Occurred().is_null() && PyErr_ExceptionMatches(*STOP_ITERATION) != 0
+    {
+        PyErr_Clear();
+    }
+    item
+}
+
+unsafe fn add_numbers(module: *mut Object, integer: i64, iterator: *mut Object) -> *mut Object {
+    let mut sink = Sink {
+        has_floats: false,
+        integer,
+        float: 0.0,
+        error: 0.0,
+    };
+    let sink = &raw mut sink;
+    loop {
+        let item = next_item(iterator, sink);
+        if item.is_null() {
+            return match PyErr_Occurred().is_null() {
+                true => (*sink).total(),
+                false => null_mut(),
+            };
+        }
+        let is_added = match (float(item), (*sink).has_floats) {
+            (Some(value), true) => feed_float(sink, value),
+            (Some(value), false) => {
+                ((*sink).float, (*sink).has_floats) = ((*sink).integer as f64 + value, true);
+                true
+            }
+            (None, false) => {
+                let is_integer = (*item).class == INT || (*item).class == BOOL;
+                is_integer && long(item).is_some_and(|it| feed_int(sink, it))
+            }
+            (None, true) if (*(*item).class).flags & Type::IS_INT != 0 => {
+                let value = PyLong_AsDouble(item);
+                if value == -1.0 && !PyErr_Occurred().is_null() {
+                    Py_DecRef(item);
+                    return null_mut();
+                }
+                feed_float(sink, value)
+            }
+            (None, true) => false,
+        };
+        if !is_added {
+            let total = add((*sink).total(), item);
+            return add_rest(module, total, iterator, (*sink).has_floats);
+        }
+        StackRef::taken(item).close();
+    }
+}
+
+/// Releases `total`, which is null after an error. CPython corrects the errors of only one run of floats.
 unsafe fn add_rest(
     module: *mut Object,
     mut total: *mut Object,
     iterator: *mut Object,
+    has_had_floats: bool,
 ) -> *mut Object {
-    if !total.is_null() && ((*total).class == FLOAT || (*total).class == COMPLEX) {
+    if !total.is_null() && ((*total).class == FLOAT && !has_had_floats || (*total).class == COMPLEX)
+    {
         let result = sum_of_iterator(module, [iterator, total].as_ptr(), 2, null());
         Py_DecRef(total);
         return result;

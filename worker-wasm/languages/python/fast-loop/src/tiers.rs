@@ -1,41 +1,36 @@
 //! The driver, which runs hot code in place of the loop: in its compiled form wherever that has an entry, and otherwise
 //! one observed instruction at a time. `docs/dev/COMPILER.md` describes the design.
 //!
-//! Compiled code has always returned to the driver before another frame, a finaliser or any of CPython's general code
-//! runs. So those see complete frames, and recursion takes none of the engine's stack.
+//! It also takes over when compiled code stops, in whichever frame that happens.
 
-use core::ptr::null_mut;
-
+use crate::collector::check_can_track;
 use crate::coverage::case;
 use crate::cpython::{
-    _Py_Dealloc, BOOL, Code, FLOAT, FUNCTION, Frame, Function, LIST, LIST_ITERATOR, POLLS_SIGNALS,
-    RANGE_ITERATOR, RUNTIME, STR, StackRef, TUPLE, TUPLE_ITERATOR, interpreter,
+    BOOL, Code, DICT, FLOAT, FUNCTION, Frame, Function, LIST, LIST_ITERATOR, RANGE_ITERATOR,
+    RUNTIME, STR, StackRef, TUPLE, TUPLE_ITERATOR,
 };
 use crate::dispatch::switch_frames;
-use crate::feedback::{Gain, Site, exit, kind};
-use crate::iteration::keeps_items;
+use crate::feedback::{Room, Site, exit, kind};
+use crate::generators::generator_prologue;
+use crate::iteration::{has_plain_steps, keeps_items, source_kinds};
 use crate::library::resolve;
-use crate::machine::Machine;
+use crate::machine::{IS_OBSERVING, Machine};
 use crate::numbers::{compact_int, int};
-use crate::opcodes::{
-    CALL_BUILTIN_CLASS, CALL_BUILTIN_FAST, CALL_BUILTIN_FAST_WITH_KEYWORDS, CALL_BUILTIN_O,
-    CALL_LEN, CALL_METHOD_DESCRIPTOR_NOARGS, CALL_NON_PY_GENERAL, CALL_PY_EXACT_ARGS, RESUME_CHECK,
-    STORE_ATTR_INSTANCE_VALUE, STORE_ATTR_SLOT,
-};
-use crate::records::{
-    Record, add_heat, call_compiled, compile, give_up, is_hot, observe_callee, record_of,
-};
+use crate::opcodes::*;
+use crate::records::{Record, add_heat, compile, give_up, is_hot, observe_callee, record_of};
 use crate::references::{exactly, require};
-use crate::runtime::{LAST_STEP, step};
+use crate::runtime::step;
+use crate::stops::{STOP, free_dying, is_stopped, take_reason};
+
+/// No instruction of the loop makes more objects that the collector tracks.
+const MAX_NEW_OBJECTS: i32 = 8;
 
 /// What the driver has yet to do for the current instruction.
 enum Action {
     /// Run it, and count its outcome at this site.
     Step(Option<*mut Site>),
-    /// Compiled code has run it, or has tried to.
-    EndStep,
     /// It may have an entry by now, or its code may be cold.
-    LookAgain,
+    LookAgain { has_arrived: bool },
 }
 
 impl Machine {
@@ -65,126 +60,128 @@ impl Machine {
     pub(crate) unsafe fn drive(&mut self) -> Option<()> {
         self.is_stepping = true;
         let mut has_arrived = true;
-        while self.is_hot()
-            && let Some(record) = record_of(self.code())
-        {
-            // A finaliser may have started the tracer.
-            require((*RUNTIME).reference_tracer == 0)?;
-            let site = Record::site(record, self.code(), self.next);
-            let has_entry = (*site).entry != Site::NO_ENTRY;
-            let action = match (*site).entry {
-                Site::NO_ENTRY => {
-                    (*site).is_arrival |= has_arrived;
-                    case(self.observe(record, site))
-                }
-                Site::LEAVE => return case(None),
-                entry if entry != Site::STEP && self.is_undisturbed() => self.run(record, entry)?,
-                _ => case(Action::Step(None)),
+        loop {
+            let action = if is_stopped() {
+                self.take_over()?
+            } else {
+                // A finaliser may have started the tracer.
+                require((*RUNTIME).reference_tracer == 0)?;
+                let Some(record) = self.hot_record() else {
+                    return Some(());
+                };
+                self.start_instruction(record, has_arrived)
             };
             has_arrived = match action {
-                Action::Step(observed) => self.step_anywhere(observed)? || has_entry,
-                Action::EndStep => {
-                    self.end_step()?;
-                    true
-                }
-                Action::LookAgain => false,
+                Action::Step(observed) => self.step_anywhere(observed)?,
+                Action::LookAgain { has_arrived } => has_arrived,
             };
         }
-        Some(())
-    }
-
-    /// Compiled code looks for no events, since nothing that it does can cause one. The calls that it has inlined
-    /// would escape a replacement for the interpreter.
-    #[inline(always)]
-    unsafe fn is_undisturbed(&self) -> bool {
-        (*self.thread).eval_breaker == (*self.code()).instrumentation_version
-            && *POLLS_SIGNALS == 0
-            && (*interpreter()).frame_evaluator == 0
     }
 
     #[inline(always)]
-    unsafe fn run(&mut self, record: *mut Record, entry: u16) -> Option<Action> {
-        if Record::is_losing(record) {
-            give_up(self.code());
-            return Some(Action::LookAgain);
+    unsafe fn hot_record(&self) -> Option<*mut Record> {
+        require(self.is_hot())?;
+        record_of(self.code())
+    }
+
+    #[inline(always)]
+    unsafe fn start_instruction(&mut self, record: *mut Record, has_arrived: bool) -> Action {
+        let code = self.code();
+        let site = Record::site(record, code, self.next);
+        if (*site).entry == Site::NO_ENTRY {
+            if Record::count_observation(record).is_none() {
+                compile(code);
+                return Action::LookAgain { has_arrived };
+            }
+            (*site).arrivals = (*site).arrivals.saturating_add(has_arrived.into());
+            self.note_operands(record, site);
+            return case(Action::Step(Some(site)));
         }
-        let (thread, frame) = (self.thread.addr(), self.frame.addr());
-        let result = call_compiled(thread, frame, entry.into(), (*record).slot);
-        Record::book(record, Gain::Exit);
-        self.next = Code::start(self.code()).add(result >> exit::BITS);
+        if Record::count_entry(record).is_none() {
+            give_up(code);
+            return Action::LookAgain { has_arrived };
+        }
+        (*self.frame).stack_end = self.stack_end();
+        match self.run_compiled(Room::FULL, core::ptr::null_mut()) {
+            Some(_) => Action::LookAgain { has_arrived: true },
+            None => case(Action::Step(None)),
+        }
+    }
+
+    /// Continues where compiled code has stopped. A note of an exception stays for `mark_exception`.
+    #[inline(always)]
+    unsafe fn take_over(&mut self) -> Option<Action> {
+        (self.frame, self.next) = ((*self.thread).current_frame, STOP.next);
         self.set_stack_end((*self.frame).stack_end);
-        Some(match result % (1 << exit::BITS) {
-            exit::TO_STEP => case(Action::Step(None)),
+        require(STOP.reason != exit::RAISED)?;
+        Some(match take_reason() {
             exit::TO_CPYTHON => return case(None),
-            exit::AFTER_STEP => case(Action::EndStep),
-            exit::FAILED_GUARD => case(self.note_failure(record)),
-            _ => case(Action::LookAgain),
+            exit::FAILED_GUARD => case(self.note_failure()),
+            exit::TO_UNKNOWN => case(Action::LookAgain { has_arrived: false }),
+            exit::AFTER_STEP => {
+                free_dying();
+                case(Action::LookAgain { has_arrived: true })
+            }
+            _ => case(Action::Step(None)),
         })
+    }
+
+    /// Sends CPython to its handling of errors, if compiled code has raised. For an odd address, the linker makes it
+    /// run `GET_LEN`, which fails for a null and keeps the exception.
+    #[inline(always)]
+    pub(crate) unsafe fn mark_exception(&mut self) {
+        if take_reason() == exit::RAISED {
+            self.push(case(StackRef::NULL));
+            self.next = self.next.wrapping_byte_add(1);
+        }
     }
 
     /// The instruction must run next, since its guard may have begun to free what it releases.
     #[inline(always)]
-    unsafe fn note_failure(&mut self, record: *mut Record) -> Action {
+    unsafe fn note_failure(&mut self) -> Action {
+        // A collection that is due says nothing about the instruction.
+        let Some(record) = check_can_track(MAX_NEW_OBJECTS).and_then(|()| self.hot_record()) else {
+            return case(Action::Step(None));
+        };
         let site = Record::site(record, self.code(), self.next);
-        // Such an instruction is expected to exit, and has an entry after it.
-        if !(*site).finalises {
-            (*site).failures = (*site).failures.saturating_add(1);
-            self.note_operands(record, site);
-            if Record::count_observation(record).is_none() {
-                compile(case(self.code()));
-                return Action::Step(None);
-            }
-            return Action::Step(Some(site));
-        }
-        case(Action::Step(None))
-    }
-
-    #[inline(always)]
-    unsafe fn observe(&mut self, record: *mut Record, site: *mut Site) -> Action {
-        if Record::count_observation(record).is_none() {
-            compile(self.code());
-            return Action::LookAgain;
-        }
+        (*site).failures = (*site).failures.saturating_add(1);
         self.note_operands(record, site);
+        if Record::count_observation(record).is_none() {
+            compile(case(self.code()));
+            return Action::Step(None);
+        }
         Action::Step(Some(site))
     }
 
-    /// Runs an instruction, and counts its outcome if it is `observed`. Returns whether the next one needs an entry.
+    /// Runs an instruction, and counts its outcome if it is `observed`. Returns whether it has switched frames.
     #[inline(always)]
     unsafe fn step_anywhere(&mut self, observed: Option<*mut Site>) -> Option<bool> {
         // Whatever can run other code can also free the record, so the site is complete before that.
         let earlier = observed.map(|site| (site, (*site).count_switch()));
         if switch_frames(self, self.opcode()).is_some() {
-            if self.opcode() == RESUME_CHECK {
-                // If it leaves, the driver or the loop comes to it in the usual way.
-                self.resume();
-            }
             return Some(true);
         }
+        IS_OBSERVING = true;
         step(self.thread, self.frame, self.next, self.stack_end());
+        IS_OBSERVING = false;
+        let is_done = STOP.reason != exit::FAILED_GUARD;
         if let Some((site, earlier)) = earlier {
             (*site).switches_frames = earlier.switches_frames;
-            if LAST_STEP.is_done {
+            (*site).finalises |= !STOP.dying.is_null();
+            if !is_stopped() {
                 (*site).leaves = earlier.leaves;
-                (*site).stride = u8::try_from(LAST_STEP.next.offset_from(self.next)).unwrap_or(0);
-                (*site).finalises |= !LAST_STEP.dying.is_null();
+            }
+            if is_done {
+                (*site).stride = u8::try_from(STOP.next.offset_from(self.next)).unwrap_or(0);
             }
         }
-        self.end_step()
-    }
-
-    /// Continues after `step`, now that the frame is complete. Returns whether it has freed an object.
-    #[inline(always)]
-    unsafe fn end_step(&mut self) -> Option<bool> {
-        self.next = LAST_STEP.next;
-        self.set_stack_end((*self.frame).stack_end);
-        require(LAST_STEP.is_done)?;
-        let dying = (&raw mut LAST_STEP.dying).replace(null_mut());
-        if !dying.is_null() {
-            (*dying).count = 0;
-            _Py_Dealloc(case(dying));
+        if !is_done {
+            take_reason();
+            return None;
         }
-        Some(!dying.is_null())
+        self.next = STOP.next;
+        self.set_stack_end((*self.frame).stack_end);
+        Some(false)
     }
 
     #[inline(always)]
@@ -195,30 +192,62 @@ impl Machine {
         for (index, kinds) in (*site).kinds.iter_mut().enumerate().take(depth) {
             *kinds |= kind_of(*self.slot(index + 1));
         }
-        if let CALL_BUILTIN_CLASS
+        if let CALL
+        | CALL_BUILTIN_CLASS
         | CALL_BUILTIN_FAST
         | CALL_BUILTIN_FAST_WITH_KEYWORDS
         | CALL_BUILTIN_O
+        | CALL_ISINSTANCE
         | CALL_LEN
+        | CALL_METHOD_DESCRIPTOR_FAST
         | CALL_METHOD_DESCRIPTOR_NOARGS
+        | CALL_METHOD_DESCRIPTOR_O
         | CALL_NON_PY_GENERAL = self.opcode()
         {
             let [callee, owner] = [2, 1].map(|it| *self.slot(self.argument() + it));
             let definition = resolve(callee, owner).map(|(definition, _)| definition);
-            (*site).callee = definition.unwrap_or(callee.object().addr()) as u32;
+            (*site).note_callee(definition.unwrap_or(callee.object().addr()));
         } else if self.opcode() == CALL_PY_EXACT_ARGS {
             let callee = (*self.slot(self.argument() + 2)).object();
             let code = exactly::<Function>(callee, FUNCTION).map(|it| (*it).code);
             (*site).callee = code.and_then(|it| observe_callee(record, it)).unwrap_or(0);
+            (*site).calls_directly |= code.is_some_and(|it| (*it).flags & Code::SUSPENDS == 0);
+            (*site).makes_generator = code.and_then(|it| generator_prologue(it)).is_some();
+        } else if self.opcode() == CALL_FUNCTION_EX {
+            (*site).needs_cpython |= (*(*self.slot(4)).object()).class == FUNCTION;
+        } else if let LOAD_NAME | STORE_NAME | STORE_GLOBAL = self.opcode() {
+            (*site).callee = self.index_of_name().map_or(0, |it| it as u32 + 1);
+        } else if self.opcode() == STORE_DEREF {
+            (*site).replaces_attribute |= !(*self.cell_content()).is_null();
+        } else if self.is_loop_step() {
+            let iterator = self.top().object();
+            (*site).note_callee((*iterator).class.addr());
+            for (seen, source) in (*site).sources.iter_mut().zip(source_kinds(iterator)) {
+                *seen |= source;
+            }
         } else if let STORE_ATTR_INSTANCE_VALUE | STORE_ATTR_SLOT = self.opcode()
             && let Some(owner) = self.known_owner()
         {
-            (*site).adds_attribute |= (*self.cached_slot(owner)).is_null();
+            let is_missing = (*self.cached_slot(owner)).is_null();
+            (*site).adds_attribute |= is_missing;
+            (*site).replaces_attribute |= !is_missing;
         }
     }
 }
 
+impl Machine {
+    unsafe fn is_loop_step(&self) -> bool {
+        let opcode = (*self.next.add(usize::from(self.opcode() == EXTENDED_ARG))).opcode;
+        matches!(opcode, FOR_ITER | FOR_ITER_GEN..=FOR_ITER_TUPLE)
+    }
+}
+
 impl Site {
+    fn note_callee(&mut self, callee: usize) {
+        self.is_polymorphic |= self.runs > 0 && self.callee != callee as u32;
+        self.callee = callee as u32;
+    }
+
     /// Counts a run as one that switches frames, and returns what the site had before.
     #[inline(always)]
     fn count_switch(&mut self) -> Self {
@@ -245,11 +274,12 @@ unsafe fn kind_of(value: StackRef) -> u16 {
         class if class == BOOL => kind::BOOL,
         class if class == LIST => kind::LIST | temporary,
         class if class == TUPLE => kind::TUPLE | temporary,
+        class if class == DICT => kind::DICT | temporary,
         class if class == STR => kind::STR | temporary,
         class if class == RANGE_ITERATOR => kind::RANGE_ITERATOR,
         class if class == LIST_ITERATOR => kind::LIST_ITERATOR,
         class if class == TUPLE_ITERATOR => kind::TUPLE_ITERATOR,
-        class if keeps_items(class) => kind::KEEPING_ITERATOR | temporary,
+        _ if keeps_items(object) && has_plain_steps(object) => kind::KEEPING_ITERATOR | temporary,
         _ => kind::OTHER | temporary,
     }
 }

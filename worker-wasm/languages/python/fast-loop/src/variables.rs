@@ -1,12 +1,16 @@
 //! Instructions that move references between the stack, variables and constants.
 
+use crate::collector::{check_can_track, track};
 use crate::coverage::case;
 use crate::cpython::cache;
-use crate::cpython::{Cell, DICT, Dict, DictKeys, Object, StackRef, StrEntry};
-use crate::hash_tables::{entries_of, find_in_dict};
+use crate::cpython::{
+    CELL, Cell, DICT, Dict, DictKeys, Links, Object, StackRef, StrEntry, interpreter,
+};
+use crate::creation::allocate;
+use crate::hash_tables::{entries_of, find_in_dict, find_index};
 use crate::machine::Machine;
 use crate::numbers::small_int;
-use crate::opcodes::{LOAD_FAST_BORROW, units};
+use crate::opcodes::{LOAD_FAST_BORROW, STORE_GLOBAL, units};
 use crate::references::{exactly, items_of, require};
 
 impl Machine {
@@ -70,6 +74,12 @@ impl Machine {
     #[inline(always)]
     pub(crate) unsafe fn load_mortal_constant(&mut self) -> Option<()> {
         self.load(StackRef(self.constant() as usize).duplicate())
+    }
+
+    #[inline(always)]
+    pub(crate) unsafe fn load_common_constant(&mut self) -> Option<()> {
+        let constants = (&raw const (*interpreter()).common_constants).cast::<*mut Object>();
+        self.load(StackRef::new(*constants.add(self.argument())))
     }
 
     #[inline(always)]
@@ -147,8 +157,22 @@ impl Machine {
         self.advance_and_borrow(1)
     }
 
+    /// Moves a variable's value, if it has one, into a new cell.
     #[inline(always)]
-    unsafe fn cell_content(&self) -> *mut *mut Object {
+    pub(crate) unsafe fn make_cell(&mut self) -> Option<()> {
+        check_can_track(1)?;
+        let cell = allocate::<Links, Cell>(CELL, size_of::<Cell>())?;
+        (*cell).content = self
+            .named_variable()
+            .replace(StackRef(cell.addr()))
+            .owned()
+            .object();
+        track(cell.cast());
+        self.advance(1)
+    }
+
+    #[inline(always)]
+    pub(crate) unsafe fn cell_content(&self) -> *mut *mut Object {
         &raw mut (*(*self.named_variable()).object().cast::<Cell>()).content
     }
 
@@ -220,11 +244,22 @@ impl Machine {
     }
 
     #[inline(always)]
+    unsafe fn dict_to_change(&self, is_global: bool) -> Option<*mut Dict> {
+        match is_global {
+            true => exactly((*self.frame).globals.cast_mut().cast(), DICT),
+            false => self.namespace(),
+        }
+    }
+
+    /// Returns the index of the entry that has the instruction's name, in the first dictionary that it searches.
+    pub(crate) unsafe fn index_of_name(&self) -> Option<usize> {
+        let dict = self.dict_to_change(self.opcode() == STORE_GLOBAL)?;
+        find_index(dict, self.name(self.argument()))
+    }
+
+    #[inline(always)]
     pub(crate) unsafe fn store_name(&mut self, is_global: bool) -> Option<()> {
-        let dict = match is_global {
-            true => exactly((*self.frame).globals.cast_mut().cast(), DICT)?,
-            false => self.namespace()?,
-        };
+        let dict = self.dict_to_change(is_global)?;
         let name = StackRef::uncounted(self.name(self.argument()));
         self.put(StackRef::uncounted(dict.cast()), name, self.top())?;
         self.discard(1);
