@@ -31,15 +31,18 @@ test('hot code is compiled unless its job switches that off, and is freed with i
 
   const deep = `import sys\nsys.setrecursionlimit(10**6)
 def depth(n): return 0 if n == 0 else n * n % 7 * 2 // 2 + (n & 0) * (n | 1) + depth(n - 1)\ndef run(): return depth(${ITERATIONS / 2})`;
+  const instances = t.mock.method(WebAssembly, 'Instance');
   assert.equal(await call(job(deep)), TOTAL / 2);
-  assert.equal(functions().length, 2);
+  assert.ok(instances.mock.callCount() > 0);
+  // It was compiled on the way down. On the way up, each frame was entered through the driver, so it was given up.
+  assert.equal(functions().length, 1);
 
   const modules = t.mock.method(WebAssembly, 'Module', function refuse() {
     throw new RangeError('out of memory');
   });
   assert.equal(await call(hot('# another program\n')), TOTAL);
   assert.ok(modules.mock.callCount() > 0);
-  assert.equal(functions().length, 2);
+  assert.equal(functions().length, 1);
 });
 
 test('code that would gain nothing is never compiled, and a function that has begun to lose is freed', async (t) => {
