@@ -9,17 +9,16 @@ use wasm_encoder::{BlockType, ValType};
 use crate::assembler::{Idioms, Label, at, local, offset_of_place};
 use crate::cpython::unexported::CALL_FUNCTION;
 use crate::cpython::{
-    Code, FUNCTION, Frame, FrameChunk, Function, IMMORTAL, Object, StackRef, Thread, Tuple,
+    Code, FUNCTION, Frame, FrameChunk, Function, IMMORTAL, StackRef, Thread, Tuple,
 };
 use crate::feedback::{DIRECT_CALL, Feedback, HAS_RECORD, exit};
 use crate::imports::{Import, PAUSE_COUNTDOWN};
 use crate::module::COMPILED;
-use crate::stack::NULL;
+use crate::stack::{COUNT, NULL};
 use crate::state::{Facts, State, Value};
 use crate::translator::Translator;
 
 const WORD: usize = size_of::<StackRef>();
-const COUNT: usize = offset_of!(Object, count);
 const STACK_END: usize = offset_of!(Frame, stack_end);
 const RECURSION: usize = offset_of!(Thread, recursion_remaining);
 /// A function with more variables leaves them to a loop in the runtime.

@@ -8,17 +8,17 @@ use crate::assembler::{Idioms, Label, local};
 use crate::cpython::unexported::ASCII_ITERATOR;
 use crate::cpython::{
     DICT_ITEM_ITERATOR, DICT_KEY_ITERATOR, DICT_VALUE_ITERATOR, ENUMERATE, IMMORTAL, LIST,
-    LIST_ITERATOR, Links, Object, RANGE_ITERATOR, RangeIterator, SET_ITERATOR, STR,
-    SequenceIterator, TUPLE, TUPLE_ITERATOR, Tuple, TupleMaker, Type, ZIP,
+    LIST_ITERATOR, Links, RANGE_ITERATOR, RangeIterator, SET_ITERATOR, STR, SequenceIterator,
+    TUPLE, TUPLE_ITERATOR, Tuple, TupleMaker, Type, ZIP,
 };
 use crate::feedback::{kind, source};
 use crate::imports::Import;
 use crate::opcodes::UNPACK_SEQUENCE;
 use crate::sequences::{ITEM_BYTES, LENGTH};
+use crate::stack::COUNT;
 use crate::state::{Number, Value};
 use crate::translator::Translator;
 
-const COUNT: usize = offset_of!(Object, count);
 const NUMBER: usize = offset_of!(TupleMaker, number);
 const REMAINING: usize = offset_of!(RangeIterator, remaining);
 const POSITION: usize = offset_of!(SequenceIterator, index);

@@ -11,7 +11,7 @@ use crate::imports::Import;
 use crate::state::Value;
 use crate::translator::Translator;
 
-const COUNT: usize = offset_of!(Object, count);
+pub(crate) const COUNT: usize = offset_of!(Object, count);
 pub(crate) const NULL: usize = 1;
 
 /// Returns the `StackRef` of an immortal object.

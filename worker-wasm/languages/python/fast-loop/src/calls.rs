@@ -2,9 +2,9 @@
 
 use core::ptr::null_mut;
 
+use crate::c_api::{_Py_HandlePending, _PyEvalFramePushAndInit, PyObject_Vectorcall};
 use crate::call_outs::Outcome;
 use crate::coverage::case;
-use crate::cpython::api::{_Py_HandlePending, _PyEvalFramePushAndInit, PyObject_Vectorcall};
 use crate::cpython::unexported::CALL_FUNCTION;
 use crate::cpython::{
     BOUND_METHOD, BUILTIN_FUNCTION, BUILTIN_METHOD, BoundMethod, BuiltinFunction, Code, Definition,

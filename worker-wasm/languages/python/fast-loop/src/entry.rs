@@ -7,9 +7,9 @@ use core::ffi::c_void;
 use core::mem::MaybeUninit;
 use core::ptr::null_mut;
 
+use crate::c_api::_PyGen_SetStopIterationValue;
 use crate::calls::ARGUMENTS_OFFSET;
 use crate::coverage::case;
-use crate::cpython::api::_PyGen_SetStopIterationValue;
 use crate::cpython::{Frame, Function, Generator, NONE, Object, StackRef, Thread, Tuple};
 use crate::direct_calls::call_directly;
 use crate::entry_frames::{

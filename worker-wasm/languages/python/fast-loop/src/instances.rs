@@ -3,9 +3,9 @@
 use core::mem::offset_of;
 use core::ptr::null_mut;
 
+use crate::c_api::{PyErr_Clear, PyType_GenericAlloc};
 use crate::collector::{check_can_track, track};
 use crate::coverage::case;
-use crate::cpython::api::{PyErr_Clear, PyType_GenericAlloc};
 use crate::cpython::unexported::CLASS_NAME;
 use crate::cpython::{
     CachedAttribute, Descriptor, GETTER, InlineValues, OBJECT, Object, Prefix, StackRef, StrEntry,

@@ -30,6 +30,7 @@ mod arithmetic;
 mod attributes;
 mod branches;
 mod builtins;
+mod c_api;
 mod c_strings;
 mod call_outs;
 mod calls;

@@ -5,9 +5,9 @@
 
 use core::ptr::null_mut;
 
+use crate::c_api::*;
 use crate::call_outs::Outcome;
 use crate::coverage::case;
-use crate::cpython::api::*;
 use crate::cpython::unexported::EMPTY_TEXT;
 use crate::cpython::{
     BINARY_OPERATORS, CONVERSIONS, FUNCTION, GENERATOR, LIST, OBJECT, Object, STOP_ITERATION, STR,

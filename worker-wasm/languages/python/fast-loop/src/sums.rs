@@ -6,7 +6,7 @@
 use core::ffi::c_char;
 use core::ptr::{null, null_mut};
 
-use crate::cpython::api::{PyErr_Clear, PyErr_ExceptionMatches};
+use crate::c_api::{PyErr_Clear, PyErr_ExceptionMatches, PyObject_GetIter};
 use crate::cpython::{
     BOOL, COMPLEX, FLOAT, GENERATOR, Generator, INT, Object, STOP_ITERATION, StackRef, Tuple, Type,
 };
@@ -36,7 +36,6 @@ unsafe extern "C" {
     fn PyLong_AsLongLongAndOverflow(number: *mut Object, overflow: *mut i32) -> i64;
     fn PyLong_FromLongLong(value: i64) -> *mut Object;
     fn PyNumber_Add(left: *mut Object, right: *mut Object) -> *mut Object;
-    fn PyObject_GetIter(iterable: *mut Object) -> *mut Object;
     fn PyUnicode_EqualToUTF8(text: *mut Object, other: *const c_char) -> i32;
     /// The page builder's `internals.rs` adds it.
     fn sum_of_iterator(
