@@ -14,8 +14,8 @@ pub(crate) mod local {
     pub(crate) const FRAME: u32 = 1;
     /// The entry to which control is on its way, or zero.
     pub(crate) const ENTRY: u32 = 2;
-    /// A `Room` of `feedback.rs`.
-    pub(crate) const ROOM: u32 = 3;
+    /// A `StackBudget` of `feedback.rs`.
+    pub(crate) const BUDGET: u32 = 3;
     /// The `Sink` of a generator, which may be null, or the arguments of a direct call.
     pub(crate) const EXTRA: u32 = 4;
     pub(crate) const EXIT: u32 = 5;
@@ -40,7 +40,7 @@ const FIXED_LOCALS: [ValType; 6] = {
 pub(crate) enum Label {
     /// The block ends before the epilogue.
     Exit,
-    /// It ends before the code that leaves the frame.
+    /// The block ends before the code that leaves the frame.
     Return,
     /// It ends before the exit of the current instruction's guards.
     Failure,

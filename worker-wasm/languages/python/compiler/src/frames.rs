@@ -53,7 +53,7 @@ impl Translator<'_> {
         code.word(DIRECT_CALL + count)
             .local_get(local::REFERENCE)
             .i32_add();
-        code.local_get(local::ROOM).address_of_place(callable + 2);
+        code.local_get(local::BUDGET).address_of_place(callable + 2);
         code.local_get(local::REFERENCE)
             .word(WORD)
             .i32_mul()
@@ -76,7 +76,7 @@ impl Translator<'_> {
         let mut code = self.code.emit();
         code.local_get(local::THREAD)
             .local_get(local::FRAME)
-            .local_get(local::ROOM);
+            .local_get(local::BUDGET);
         code.local_get(local::INDEX).call_import(Import::END_CALL);
         code.word(self.bytecode.address_of(self.it.end)).i32_ne();
         self.code.branch_rarely_if(Label::Exit);
@@ -144,7 +144,7 @@ impl Translator<'_> {
         self.fail_if();
         self.code
             .emit()
-            .local_get(local::ROOM)
+            .local_get(local::BUDGET)
             .i32_const(0)
             .i32_lt_s();
         self.fail_if();

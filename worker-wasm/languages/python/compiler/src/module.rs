@@ -9,7 +9,7 @@ use wasm_encoder::{
 };
 
 use crate::assembler::{Assembler, PARAMETERS, local};
-use crate::feedback::Room;
+use crate::feedback::StackBudget;
 use crate::imports::Import;
 
 /// The index of the type of compiled functions.
@@ -57,9 +57,9 @@ pub(crate) fn encode(body: &Assembler) -> Vec<u8> {
     let mut function = Function::new_with_locals_types(body.locals.iter().copied());
     let mut start = function.instructions();
     start
-        .local_get(local::ROOM)
-        .i32_const(Room::change(body.stack_bytes()));
-    start.i32_add().local_set(local::ROOM);
+        .local_get(local::BUDGET)
+        .i32_const(StackBudget::change(body.stack_bytes()));
+    start.i32_add().local_set(local::BUDGET);
     let code_offset = function.byte_len() as u32;
     function.raw(body.bytes.iter().copied());
     let mut hints = BranchHints::new();

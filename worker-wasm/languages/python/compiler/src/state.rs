@@ -50,7 +50,7 @@ pub(crate) enum Value {
     Bool,
 }
 
-/// What is known about a variable. Only an assignment or foreign code outdates it.
+/// The translator's knowledge of a variable, which holds until an assignment or foreign code.
 #[derive(Clone, Copy, Default, PartialEq)]
 pub(crate) struct Facts {
     /// The number that the variable's local has, whether or not the frame has its object.

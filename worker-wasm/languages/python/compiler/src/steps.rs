@@ -5,7 +5,7 @@ use crate::bytecode::Instruction;
 use crate::cpython::definitions::{MAX, MIN};
 use crate::cpython::{ENUMERATE, RANGE, ZIP};
 use crate::feedback::kind::{self, FLOAT, INTS};
-use crate::feedback::{Order, exit, has_general_form};
+use crate::feedback::{Request, exit, has_general_form};
 use crate::imports::Import;
 use crate::numbers::Operands;
 use crate::opcodes::*;
@@ -75,13 +75,13 @@ impl Translator<'_> {
             && site.callee != 0;
         let tries_step = site.finalises || !site.nearly_always_leaves();
         let mut code = self.code.emit();
-        code.local_get(local::ROOM);
+        code.local_get(local::BUDGET);
         match (family, tries_step || self.it.has_prefix()) {
             (CALL, false) if calls_c => code.call_import(Import::CALL_C),
             (CALL, false) => code.call_import(Import::CALL),
             (FOR_ITER, false) => code.call_import(Import::ITERATE),
             _ => {
-                code.i32_const(Order::new(family, tries_step).0.cast_signed());
+                code.i32_const(Request::new(family, tries_step).0.cast_signed());
                 code.call_import(Import::EXECUTE)
             }
         };

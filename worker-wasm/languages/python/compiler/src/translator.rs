@@ -19,11 +19,11 @@ use crate::state::{Number, State, Value};
 pub(crate) enum Form {
     Inline,
     Step,
-    /// It runs C code, or calls or leaves a frame directly.
+    /// The instruction runs C code, or calls or leaves a frame directly.
     Direct,
-    /// The runtime enters or leaves a frame for it.
+    /// The runtime enters or leaves a frame for the instruction.
     Switch,
-    /// It leaves the instruction to CPython.
+    /// Compiled code leaves the instruction to CPython.
     Exit,
 }
 

@@ -8,7 +8,7 @@ use core::ptr::null_mut;
 
 use crate::coverage::case;
 use crate::cpython::{CodeUnit, Frame, POLLS_SIGNALS, RUNTIME, Thread, interpreter};
-use crate::feedback::{Order, Room, exit};
+use crate::feedback::{Request, StackBudget, exit};
 use crate::machine::Machine;
 use crate::opcodes::{END_FOR, EXIT_INIT_CHECK, units};
 use crate::records::{Record, entry_of, may_compile, want_compiled};
@@ -37,10 +37,13 @@ pub(crate) enum Outcome {
 /// Makes the stack in linear memory show the compiled calls since the last call-out. `stack.js` estimates the depth of
 /// the engine's stack from it.
 #[inline(always)]
-unsafe fn with_stack(room: Room, run: impl FnOnce(Room) -> *mut CodeUnit) -> *mut CodeUnit {
+unsafe fn with_stack(
+    budget: StackBudget,
+    run: impl FnOnce(StackBudget) -> *mut CodeUnit,
+) -> *mut CodeUnit {
     let stack = get_stack_pointer();
-    set_stack_pointer(stack - room.unshown_bytes());
-    let next = run(room.shown());
+    set_stack_pointer(stack - budget.unshown_bytes());
+    let next = run(budget.shown());
     set_stack_pointer(stack);
     next
 }
@@ -54,16 +57,16 @@ macro_rules! call_out {
             thread: *mut Thread,
             frame: *mut Frame,
             next: *mut CodeUnit,
-            room: Room,
+            budget: StackBudget,
         ) -> *mut CodeUnit {
             with_stack(
-                room,
+                budget,
                 #[inline(always)]
-                |room| {
+                |budget| {
                     let mut $it = Machine::calling_out(thread, frame, next);
                     (*frame).instruction = next;
                     let outcome = $run;
-                    $it.conclude_call_out(frame, next, outcome, room)
+                    $it.conclude_call_out(frame, next, outcome, budget)
                 },
             )
         }
@@ -80,16 +83,16 @@ call_out!("compiled_iterate", iterate, |it| it.iterate_generally());
 unsafe extern "C" fn end_call(
     thread: *mut Thread,
     frame: *mut Frame,
-    room: Room,
+    budget: StackBudget,
     result: usize,
 ) -> *mut CodeUnit {
     let next = (*frame).instruction;
     if result == exit::REFUSED {
         (*frame).stack_end = (*frame).stack_end.add(usize::from((*next).argument) + 2);
-        return case(call(thread, frame, next, room));
+        return case(call(thread, frame, next, budget));
     }
     (*frame).return_offset = units::CALL as u16;
-    with_stack(room, |_| {
+    with_stack(budget, |_| {
         let mut machine = Machine::calling_out(thread, (*thread).current_frame, next);
         match case(machine.end_function(result)) {
             true => machine.continue_if_undisturbed(),
@@ -103,19 +106,19 @@ unsafe extern "C" fn execute(
     thread: *mut Thread,
     frame: *mut Frame,
     next: *mut CodeUnit,
-    room: Room,
-    order: Order,
+    budget: StackBudget,
+    request: Request,
 ) -> *mut CodeUnit {
-    if order.tries_step() {
+    if request.tries_step() {
         let after = step(thread, frame, next, (*frame).stack_end);
         if !after.is_null() {
             return case(after);
         }
     }
     with_stack(
-        room,
+        budget,
         #[inline(always)]
-        |room| {
+        |budget| {
             if take_reason() == exit::AFTER_STEP {
                 let machine = Machine::calling_out(thread, frame, STOP.next);
                 free_dying();
@@ -124,18 +127,22 @@ unsafe extern "C" fn execute(
             let mut machine = Machine::calling_out(thread, frame, next);
             machine.skip_prefixes();
             (*frame).instruction = machine.next;
-            let outcome = machine.run_generally(order.family());
-            machine.conclude_call_out(frame, next, outcome, room)
+            let outcome = machine.run_generally(request.family());
+            machine.conclude_call_out(frame, next, outcome, budget)
         },
     )
 }
 
 /// Runs the thread's current frame, which `caller` has just entered, until that can continue.
 #[inline(never)]
-unsafe fn run_callee(thread: *mut Thread, caller: *mut Frame, room: Room) -> *mut CodeUnit {
+unsafe fn run_callee(
+    thread: *mut Thread,
+    caller: *mut Frame,
+    budget: StackBudget,
+) -> *mut CodeUnit {
     let frame = (*thread).current_frame;
     let mut machine = Machine::calling_out(thread, frame, (*frame).instruction);
-    let is_back = match machine.run_compiled(room, null_mut()) {
+    let is_back = match machine.run_compiled(budget, null_mut()) {
         Some(true) => machine.return_to(caller).is_some(),
         Some(false) => return case(null_mut()),
         None => {
@@ -190,7 +197,7 @@ impl Machine {
         caller: *mut Frame,
         start: *mut CodeUnit,
         outcome: Outcome,
-        room: Room,
+        budget: StackBudget,
     ) -> *mut CodeUnit {
         match outcome {
             Outcome::Done => self.continue_if_undisturbed(),
@@ -201,22 +208,26 @@ impl Machine {
             Outcome::Raised => case(self.stop(exit::RAISED)),
             Outcome::Entered => {
                 (*self.frame).stack_end = self.stack_end();
-                run_callee(self.thread, caller, room)
+                run_callee(self.thread, caller, budget)
             }
         }
     }
 
     /// Runs the compiled form of the current frame, unless it cannot be entered here. Returns what `end_function` does.
     #[inline(always)]
-    pub(crate) unsafe fn run_compiled(&mut self, room: Room, sink: *mut c_void) -> Option<bool> {
+    pub(crate) unsafe fn run_compiled(
+        &mut self,
+        budget: StackBudget,
+        sink: *mut c_void,
+    ) -> Option<bool> {
         let (record, entry) = entry_of(self.code(), self.next)?;
-        require(room.has_more() && self.is_undisturbed())?;
+        require(budget.has_more() && self.is_undisturbed())?;
         let result = Record::run(
             record,
             self.thread,
             self.frame,
             entry.into(),
-            room,
+            budget,
             sink.addr(),
         );
         Some(self.end_function(result))

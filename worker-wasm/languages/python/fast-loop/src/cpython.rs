@@ -342,7 +342,7 @@ impl Str {
     pub(crate) const PLAIN_ASCII: u8 = 0b110_0100;
 }
 
-/// A `Str` that has room for only one character.
+/// The memory of a `Str` of one ASCII character.
 pub(crate) type Character = [u32; 6];
 
 /// `PyBytesObject`.
@@ -565,7 +565,7 @@ pub(crate) struct Zip {
 pub(crate) struct Repetition {
     _head: Object,
     pub(crate) item: *mut Object,
-    /// It is negative for an endless iterator.
+    /// The number of items left, which is negative for an endless iterator.
     pub(crate) remaining: isize,
 }
 

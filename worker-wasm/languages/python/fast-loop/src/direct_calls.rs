@@ -9,7 +9,7 @@ use crate::cpython::{Function, Object, StackRef, Thread};
 use crate::entry_frames::{
     Entry, MAX_DIRECT_ARGUMENTS, check_room, entry_frame, interpret, leave_entry,
 };
-use crate::feedback::{DIRECT_CALL, Room, exit};
+use crate::feedback::{DIRECT_CALL, StackBudget, exit};
 use crate::machine::Machine;
 use crate::records::{Record, compiled_record};
 
@@ -51,7 +51,7 @@ unsafe fn call_above_entry(
         thread,
         below,
         DIRECT_CALL + count,
-        Room::FULL,
+        StackBudget::FULL,
         references.addr(),
     );
     if result == exit::REFUSED {

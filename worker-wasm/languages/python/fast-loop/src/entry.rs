@@ -15,7 +15,7 @@ use crate::direct_calls::call_directly;
 use crate::entry_frames::{
     Entry, check_room, entry_frame, interpret, leave_entry, original_evaluate,
 };
-use crate::feedback::Room;
+use crate::feedback::StackBudget;
 use crate::frames::push_frame_for_c;
 use crate::generators::{check_resumable, mark_executing};
 use crate::machine::Machine;
@@ -111,7 +111,9 @@ unsafe fn run_above(
     (*frame).previous = entry_frame(entry, thread);
     (*thread).current_frame = frame;
     (*thread).recursion_remaining -= 1;
-    match Machine::calling_out(thread, frame, (*frame).instruction).run_compiled(Room::FULL, sink) {
+    match Machine::calling_out(thread, frame, (*frame).instruction)
+        .run_compiled(StackBudget::FULL, sink)
+    {
         Some(true) => leave_entry(entry, thread),
         _ => interpret(entry, thread),
     }

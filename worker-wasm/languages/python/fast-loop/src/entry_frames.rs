@@ -26,7 +26,8 @@ static EXITS: [CodeUnit; units::FOR_ITER + 1] = [const {
 pub(crate) struct Entry {
     frame: Frame,
     pub(crate) result: StackRef,
-    /// They also pad the structure, since `stack.js` estimates the depth of the engine's stack from linear memory.
+    /// The arguments of a direct call. They also pad the structure,
+    /// since `stack.js` estimates the depth of the engine's stack from linear memory.
     pub(crate) arguments: [StackRef; MAX_DIRECT_ARGUMENTS],
 }
 

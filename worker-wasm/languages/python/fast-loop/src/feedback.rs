@@ -42,12 +42,12 @@ pub(crate) mod kind {
     pub(crate) const REALS: u16 = INTS | FLOAT;
 }
 
-/// What a general form is asked to run: the instruction's family, and whether the fast loop should try it first.
+/// The argument of a general call-out: the instruction's family, and whether the fast loop should try it first.
 #[repr(transparent)]
 #[derive(Clone, Copy)]
-pub(crate) struct Order(pub(crate) u32);
+pub(crate) struct Request(pub(crate) u32);
 
-impl Order {
+impl Request {
     pub(crate) fn new(family: u8, tries_step: bool) -> Self {
         Self(u32::from_le_bytes([family, tries_step.into(), 0, 0]))
     }
@@ -78,10 +78,11 @@ pub(crate) fn has_general_form(family: u8) -> bool {
 /// The upper half is what remains. The lower half is what the stack pointer does not show yet.
 #[repr(transparent)]
 #[derive(Clone, Copy)]
-pub(crate) struct Room(i32);
+pub(crate) struct StackBudget(i32);
 
-impl Room {
-    /// It must fit into the reserve of `stack.js`. Deeper calls return to the driver, and start again from there.
+impl StackBudget {
+    /// The whole budget, which must fit into the reserve of `stack.js`. Deeper calls return to the driver, and start
+    /// again from there.
     pub(crate) const FULL: Self = Self(6 << 10 << u16::BITS);
 
     /// Returns what a compiled function that takes so many bytes adds to its argument.

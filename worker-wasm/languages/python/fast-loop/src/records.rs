@@ -9,7 +9,7 @@ use core::ptr::{NonNull, null_mut};
 use crate::branches::get_pause_countdown;
 use crate::coverage::case;
 use crate::cpython::{Code, CodeUnit, Frame, PyMem_RawCalloc, PyMem_RawFree, Thread};
-use crate::feedback::{Feedback, HAS_RECORD, MAX_CODE_UNITS, MAX_FRAME_WORDS, Room, Site};
+use crate::feedback::{Feedback, HAS_RECORD, MAX_CODE_UNITS, MAX_FRAME_WORDS, Site, StackBudget};
 use crate::references::require;
 use crate::reserve::fill_reserve;
 
@@ -81,7 +81,7 @@ unsafe extern "C" {
         first: usize,
         second: usize,
         entry: usize,
-        room: Room,
+        budget: StackBudget,
         extra: usize,
         slot: usize,
     ) -> usize;
@@ -89,7 +89,7 @@ unsafe extern "C" {
 
 /// Calls `replace` of `compiler.js`.
 unsafe fn replace_function(feedback: *mut Feedback, slot: usize) -> usize {
-    call_compiled(feedback.addr(), slot, 0, Room::FULL, 0, 0)
+    call_compiled(feedback.addr(), slot, 0, StackBudget::FULL, 0, 0)
 }
 
 #[link(wasm_import_module = "replaced")]
@@ -335,14 +335,14 @@ impl Record {
         thread: *mut Thread,
         frame: *mut Frame,
         entry: usize,
-        room: Room,
+        budget: StackBudget,
         extra: usize,
     ) -> usize {
         call_compiled(
             thread.addr(),
             frame.addr(),
             entry,
-            room,
+            budget,
             extra,
             (*record).feedback.slot,
         )

@@ -10,7 +10,7 @@ use crate::cpython::{
     RUNTIME, STR, StackRef, TUPLE, TUPLE_ITERATOR,
 };
 use crate::dispatch::switch_frames;
-use crate::feedback::{Room, Site, exit, kind};
+use crate::feedback::{Site, StackBudget, exit, kind};
 use crate::generators::generator_prologue;
 use crate::iteration::{has_plain_steps, keeps_items, source_kinds};
 use crate::library::resolve;
@@ -102,7 +102,7 @@ impl Machine {
             return Action::LookAgain { has_arrived };
         }
         (*self.frame).stack_end = self.stack_end();
-        match self.run_compiled(Room::FULL, core::ptr::null_mut()) {
+        match self.run_compiled(StackBudget::FULL, core::ptr::null_mut()) {
             Some(_) => Action::LookAgain { has_arrived: true },
             None => case(Action::Step(None)),
         }
