@@ -78,8 +78,33 @@ impl<T> WrittenOnce<T> {
 /// `PyObject`.
 #[repr(C)]
 pub(crate) struct Object {
-    _references: isize,
+    pub(crate) references: isize,
     pub(crate) class: *mut Type,
+}
+
+/// `PyTupleObject`.
+#[repr(C)]
+pub(crate) struct Tuple {
+    _head: Object,
+    pub(crate) length: usize,
+    _hash: isize,
+    pub(crate) items: [*mut Object; 0],
+}
+
+/// The start of `PyLongObject`.
+#[repr(C)]
+pub(crate) struct Int {
+    _head: Object,
+    /// The number of digits times 8, plus 0 for a positive value, 1 for zero, or 2 for a negative one.
+    pub(crate) tag: usize,
+    pub(crate) lowest_digit: u32,
+}
+
+/// The start of `PyModuleObject`.
+#[repr(C)]
+pub(crate) struct Module {
+    _head: Object,
+    pub(crate) namespace: *mut Object,
 }
 
 /// The start of `PyTypeObject`.
@@ -306,7 +331,6 @@ unsafe extern "C" {
         data: *mut c_void,
     ) -> c_int;
     pub(crate) fn Py_DecRef(object: *mut Object);
-    pub(crate) fn Py_IncRef(object: *mut Object);
     pub(crate) fn PyBool_FromLong(value: isize) -> *mut Object;
     pub(crate) fn PyBytes_AsString(bytes: *mut Object) -> *const u8;
     pub(crate) fn PyCode_GetCode(code: *mut Object) -> *mut Object;
@@ -349,7 +373,6 @@ unsafe extern "C" {
     pub(crate) fn PyTuple_GetItem(tuple: *mut Object, index: isize) -> *mut Object;
     pub(crate) fn PyTuple_New(size: isize) -> *mut Object;
     pub(crate) fn PyTuple_SetItem(tuple: *mut Object, index: isize, item: *mut Object) -> c_int;
-    pub(crate) fn PyTuple_Size(tuple: *mut Object) -> isize;
     pub(crate) fn PyType_FromSpecWithBases(
         specification: *const c_void,
         base: *mut Type,
@@ -367,6 +390,7 @@ unsafe extern "C" {
         arguments: *mut Object,
         named: *mut Object,
     ) -> *mut Object;
+    pub(crate) fn _PyObject_New(class: *mut Type) -> *mut Object;
     pub(crate) fn free(memory: *mut c_void);
     pub(crate) fn malloc(bytes: usize) -> *mut c_void;
     pub(crate) safe fn sqrt(value: f64) -> f64;

@@ -13,6 +13,7 @@ use crate::abi::{
     self, Array, Definition, Function, Global, METH_FASTCALL, METH_KEYWORDS, MethodDescriptor,
     Object, Type,
 };
+use crate::macros::release;
 
 type Positional = unsafe extern "C" fn(*mut Object, *const *mut Object, usize) -> *mut Object;
 type WithKeywords =
@@ -158,6 +159,6 @@ unsafe extern "C" fn inner(
         return transposed;
     }
     let result = abi::PyNumber_MatrixMultiply(*arguments, transposed);
-    abi::Py_DecRef(transposed);
+    release(transposed);
     result
 }

@@ -17,9 +17,9 @@ use crate::integers::{
     self, Absolute, Add, Lcm, LeftShift, Multiply, Negative, Power, Square, Subtract, binary,
     indexed, unary,
 };
+use crate::macros::{new_reference, release};
 use crate::number::Complex;
 use crate::overflow::{self, Integer};
-use crate::python::new_reference;
 use crate::{casts, elementwise, narrowing, product, promotion, scalars, sort};
 
 /// `NPY_METH_REQUIRES_PYAPI`: NumPy looks for an exception after the loop.
@@ -243,7 +243,7 @@ unsafe fn method_of(ufunc: &Ufunc, dtype: &Dtype) -> Option<*mut ArrayMethod> {
         is_match.then_some(method)
     });
     // The ufunc keeps the method alive.
-    abi::Py_DecRef(entries);
+    release(entries);
     found
 }
 

@@ -31,6 +31,7 @@ mod hooks;
 mod integers;
 mod kinds;
 mod lookups;
+mod macros;
 mod matrix;
 mod narrowing;
 mod number;

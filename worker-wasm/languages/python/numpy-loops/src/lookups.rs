@@ -6,9 +6,10 @@
 use core::mem::{offset_of, replace, transmute};
 use core::ptr::null_mut;
 
-use crate::abi::{self, Binary, Function, Object};
+use crate::abi::{self, Binary, Function, Module, Object};
 use crate::classes::{self, Member, Slot, slot};
-use crate::python::{call, new_reference, objects};
+use crate::macros::{items, new_reference, release};
+use crate::python::{call, objects};
 use crate::sites::{self, Purpose};
 
 /// Returns the class of modules whose attributes are switched.
@@ -22,7 +23,12 @@ unsafe extern "C" fn module_class() -> *mut Object {
 }
 
 unsafe extern "C" fn module_attribute(module: *mut Object, name: *mut Object) -> *mut Object {
-    let value = transmute::<Function, Binary>(abi::PyModule_Type.get_attribute)(module, name);
+    // NumPy's modules have no variable that a data descriptor of their class would hide.
+    let variable = abi::PyDict_GetItemWithError((*module.cast::<Module>()).namespace, name);
+    let value = match variable.is_null() {
+        true => transmute::<Function, Binary>(abi::PyModule_Type.get_attribute)(module, name),
+        false => new_reference(variable),
+    };
     let Some(entry) = (!value.is_null()).then(|| sites::current()).flatten() else {
         return value;
     };
@@ -36,18 +42,18 @@ unsafe extern "C" fn module_attribute(module: *mut Object, name: *mut Object) ->
     } else {
         find_versions(module, name, value, site.purpose)
     };
-    abi::Py_DecRef(value);
+    release(value);
     if versions.is_null() {
         return versions;
     }
-    let own = new_reference(abi::PyTuple_GetItem(versions, site.purpose as isize));
-    abi::Py_DecRef(versions);
+    let own = new_reference(items(versions)[site.purpose as usize]);
+    release(versions);
     own
 }
 
 /// A program may have replaced the attribute since its versions were made.
 unsafe fn are_versions_of(value: *mut Object, versions: *mut Object) -> bool {
-    !versions.is_null() && abi::PyTuple_GetItem(versions, 0) == value
+    items(versions).first() == Some(&value)
 }
 
 /// Returns the tuple of an attribute's versions, and notes it for the running instruction.
@@ -76,7 +82,7 @@ unsafe fn find_versions(
         let mut site = entry.get();
         let (_, old) = replace(&mut site.attribute, (name, new_reference(versions)));
         entry.set(site);
-        abi::Py_DecRef(old);
+        release(old);
     }
     versions
 }

@@ -10,6 +10,7 @@ use crate::abi::operator::{
 };
 use crate::abi::{self, Binary, Dtype, Function, Global, Object, Operators, Ternary, Type};
 use crate::kinds::{BOOLEAN, kind_of};
+use crate::macros::release;
 use crate::python::objects;
 use crate::resizing::{narrowed, wide_scalar};
 use crate::sites::is_own_code;
@@ -108,7 +109,7 @@ unsafe fn with_wide_number(
     } else {
         operator(a, wide)
     };
-    abi::Py_DecRef(wide);
+    release(wide);
     result
 }
 
@@ -126,7 +127,7 @@ unsafe extern "C" fn subscript(array: *mut Object, index: *mut Object) -> *mut O
         Some(narrow) if narrow.is_null() => narrow,
         Some(narrow) => {
             let result = original(array, narrow);
-            abi::Py_DecRef(narrow);
+            release(narrow);
             result
         }
     }
@@ -158,6 +159,6 @@ unsafe extern "C" fn compare_dtypes(
         return own;
     }
     let result = original(dtype, own, operation);
-    abi::Py_DecRef(own);
+    release(own);
     result
 }

@@ -4,6 +4,7 @@ use core::ffi::{CStr, c_int, c_void};
 use core::ptr::null_mut;
 
 use crate::abi::{self, Global, Object};
+use crate::macros::release;
 
 /// A 32-bit integer. Loops compute in 64 bits as the caller's machine does, and keep the low half.
 pub(crate) trait Integer: Copy {
@@ -93,7 +94,7 @@ unsafe fn report(operation: &CStr, is_signed: bool) -> c_int {
                 REPORTED.0.set(place);
             }
         }
-        abi::Py_DecRef(place.code);
+        release(place.code);
     }
     let status = -c_int::from(!abi::PyErr_Occurred().is_null());
     abi::PyGILState_Release(lock);
@@ -113,8 +114,8 @@ unsafe fn call_handler(operation: &CStr, is_signed: bool) -> bool {
         null_mut(),
     );
     let mutes = !answer.is_null() && abi::PyObject_IsTrue(answer) == 1;
-    abi::Py_DecRef(answer);
-    abi::Py_DecRef(name);
+    release(answer);
+    release(name);
     mutes
 }
 

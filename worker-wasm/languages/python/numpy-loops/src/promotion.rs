@@ -9,7 +9,8 @@ use core::ptr::{null, null_mut};
 use core::slice;
 
 use crate::abi::number::{BOOL, INT, LONG, UINT, ULONG};
-use crate::abi::{self, Array, Dtype, Function, Global, Object, Ufunc};
+use crate::abi::{Array, Dtype, Function, Global, Object, Ufunc};
+use crate::macros::{new_reference, release};
 
 pub(crate) type Resolver =
     unsafe extern "C" fn(*const Ufunc, c_int, *const &Array, *mut Object, *mut *mut Dtype) -> c_int;
@@ -63,8 +64,8 @@ unsafe extern "C" fn resolve(
                 UINT => unsigned,
                 _ => continue,
             };
-            abi::Py_IncRef(default.cast());
-            abi::Py_DecRef(replace(dtype, default).cast());
+            new_reference(default.cast());
+            release(replace(dtype, default).cast());
         }
     }
     status

@@ -5,6 +5,7 @@ use core::ptr::null_mut;
 
 use crate::abi::number::DOUBLE;
 use crate::abi::{self, Function, Object, Type, WrittenOnce};
+use crate::macros::release;
 
 /// Each object is the attribute of that name in the argument of [`set_python_objects`], where it is explained.
 pub(crate) struct Objects {
@@ -60,11 +61,6 @@ pub(crate) fn none() -> *mut Object {
     &raw mut abi::_Py_NoneStruct
 }
 
-pub(crate) unsafe fn new_reference(object: *mut Object) -> *mut Object {
-    abi::Py_IncRef(object);
-    object
-}
-
 pub(crate) unsafe fn call(function: *mut Object, arguments: &[*mut Object]) -> *mut Object {
     abi::PyObject_Vectorcall(function, arguments.as_ptr(), arguments.len(), null_mut())
 }
@@ -77,6 +73,6 @@ pub(crate) unsafe fn ask(predicate: *mut Object, argument: *mut Object) -> Optio
         return None;
     }
     let is_true = abi::PyObject_IsTrue(answer) == 1;
-    abi::Py_DecRef(answer);
+    release(answer);
     Some(is_true)
 }

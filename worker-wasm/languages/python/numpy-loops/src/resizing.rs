@@ -6,8 +6,9 @@ use core::slice;
 
 use crate::abi::flag::{ALIGNED, C_CONTIGUOUS, F_CONTIGUOUS};
 use crate::abi::number::{LONG, LONGLONG};
-use crate::abi::{self, Array, Function, Object, Scalar};
-use crate::python::{call, new_reference, objects};
+use crate::abi::{Array, Function, Object, Scalar};
+use crate::macros::{new_reference, new_scalar};
+use crate::python::{call, objects};
 
 type NewLikeArray = unsafe extern "C" fn(*mut Object, c_int, *mut Object, c_int) -> *mut Object;
 
@@ -65,11 +66,7 @@ pub(crate) unsafe fn widened(result: *mut Object) -> *mut Object {
 
 /// Returns a new `numpy.int64`.
 pub(crate) unsafe fn wide_scalar(value: i64) -> *mut Object {
-    let object = abi::PyType_GenericAlloc(objects().scalar_classes[LONGLONG as usize], 0);
-    if let Some(scalar) = object.cast::<Scalar<i64>>().as_mut() {
-        scalar.value = value;
-    }
-    object
+    new_scalar(objects().scalar_classes[LONGLONG as usize], value)
 }
 
 /// Converts a plain array of `int64` to NumPy's type for indices, if its values fit. Returns null for lack of memory.

@@ -12,6 +12,7 @@ use crate::abi::operator::{
 };
 use crate::abi::{self, Binary, Function, Global, Object, Operators, Scalar, Ternary, Type};
 use crate::integers::{Absolute, Add, LeftShift, Multiply, Negative, Operation, Power, Subtract};
+use crate::macros::release;
 use crate::overflow::{Integer, check};
 use crate::sites::is_own_code;
 
@@ -143,7 +144,7 @@ unsafe fn checked<T: Integer, O: Operation>(
         _ => 0,
     };
     if check_instead_of::<T>(error, O::NAME, excess) < 0 {
-        abi::Py_DecRef(result);
+        release(result);
         return null_mut();
     }
     result
@@ -152,7 +153,7 @@ unsafe fn checked<T: Integer, O: Operation>(
 /// Raises `error`, which may be null, unless the check raises. Returns -1 if an exception is set, or else 0.
 unsafe fn check_instead_of<T: Integer>(error: *mut Object, operation: &CStr, excess: i64) -> c_int {
     if check::<T>(operation, excess) < 0 {
-        abi::Py_DecRef(error);
+        release(error);
         return -1;
     }
     abi::PyErr_SetRaisedException(error);

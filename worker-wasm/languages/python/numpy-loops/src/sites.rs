@@ -6,6 +6,7 @@ use core::cell::Cell;
 use core::ptr::{null, null_mut};
 
 use crate::abi::{self, Global, InterpreterFrame, Object};
+use crate::macros::release;
 use crate::python::{ask, none, objects};
 
 /// Opcodes of CPython 3.14.
@@ -59,8 +60,8 @@ pub(crate) unsafe fn current() -> Option<&'static Cell<Site>> {
     let entry = &SITES[frame.instruction.addr() / 2 % CACHED_SITES].0;
     if entry.get().instruction != frame.instruction {
         let old = entry.replace(examine(frame)?);
-        abi::Py_DecRef(old.code);
-        abi::Py_DecRef(old.attribute.1);
+        release(old.code);
+        release(old.attribute.1);
     }
     // Freeing an object can run code.
     (entry.get().instruction == frame.instruction)
@@ -133,6 +134,6 @@ unsafe fn purpose_at(code: *mut Object, offset: usize) -> Purpose {
         IMPORT_FROM | CALL_INTRINSIC_1 => Purpose::Import,
         _ => Purpose::Indirect,
     };
-    abi::Py_DecRef(bytes);
+    release(bytes);
     purpose
 }

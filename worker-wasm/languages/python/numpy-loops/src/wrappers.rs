@@ -8,7 +8,8 @@ use crate::abi::number::LONGLONG;
 use crate::abi::{self, Function, HAS_SPARE_SLOT, Object, Type};
 use crate::classes::{self, Member, Slot, slot};
 use crate::kinds::{BOOLEAN, DEFAULT, SEQUENCE, UNKNOWN, WEAK, kind_of};
-use crate::python::{ask, call, new_reference, none, objects};
+use crate::macros::{items, new_reference, release};
+use crate::python::{ask, call, none, objects};
 use crate::resizing::widened;
 
 /// Values of `Widening` in `switches.py`.
@@ -51,8 +52,9 @@ impl Arguments<'_> {
             return Some(parameter.position as usize);
         }
         (self.positional..self.values.len()).find(|index| {
-            let name = abi::PyTuple_GetItem(self.names, (index - self.positional) as isize);
-            parameter.name != none() && abi::PyUnicode_Compare(name, parameter.name) == 0
+            let name = items(self.names)[index - self.positional];
+            name == parameter.name
+                || parameter.name != none() && abi::PyUnicode_Compare(name, parameter.name) == 0
         })
     }
 
@@ -136,12 +138,7 @@ unsafe extern "C" fn invoke(
     names: *mut Object,
 ) -> *mut Object {
     let positional = count & !HAS_SPARE_SLOT;
-    let total = positional
-        + if names.is_null() {
-            0
-        } else {
-            abi::PyTuple_Size(names) as usize
-        };
+    let total = positional + items(names).len();
     let values = if total == 0 {
         &[]
     } else {
@@ -173,7 +170,7 @@ unsafe extern "C" fn invoke(
         return result;
     }
     let wide = widened(result);
-    abi::Py_DecRef(result);
+    release(result);
     wide
 }
 
@@ -207,9 +204,9 @@ unsafe fn call_with_type(
     if !result.is_null() && kind_of(result) == DEFAULT {
         let default = result;
         result = call(objects().as_requested, &[default, dtype]);
-        abi::Py_DecRef(default);
+        release(default);
     }
-    abi::Py_DecRef(dtype);
+    release(dtype);
     result
 }
 
@@ -238,8 +235,7 @@ unsafe fn has_default(result: *mut Object) -> bool {
     {
         return kind == DEFAULT;
     }
-    (0..abi::PyTuple_Size(result))
-        .any(|index| kind_of(abi::PyTuple_GetItem(result, index)) == DEFAULT)
+    items(result).iter().any(|&it| kind_of(it) == DEFAULT)
 }
 
 /// Whether a result may have its 32 bits from this argument. The first member of a sequence stands for all.
@@ -247,8 +243,10 @@ unsafe fn may_hold_default(argument: *mut Object, depth: u32) -> bool {
     let class = (*argument).class;
     let first = if class == &raw mut abi::PyList_Type && abi::PyList_Size(argument) > 0 {
         abi::PyList_GetItem(argument, 0)
-    } else if class == &raw mut abi::PyTuple_Type && abi::PyTuple_Size(argument) > 0 {
-        abi::PyTuple_GetItem(argument, 0)
+    } else if class == &raw mut abi::PyTuple_Type
+        && let [first, ..] = *items(argument)
+    {
+        first
     } else {
         return match kind_of(argument) {
             UNKNOWN => ask(objects().may_hold_default, argument).unwrap_or(true),

@@ -7,7 +7,7 @@ use super::plan::{Plan, Request};
 use super::{MAX_ELEMENTS, MAX_ROWS};
 use crate::abi::flag::{WARNS_ON_WRITE, WRITEABLE};
 use crate::abi::{Array, Object, Ufunc};
-use crate::python::new_reference;
+use crate::macros::new_reference;
 
 /// The most axes of a result that needs broadcasting.
 const MAX_RANK: usize = 3;

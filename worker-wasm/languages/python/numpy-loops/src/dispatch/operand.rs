@@ -8,7 +8,7 @@ use core::slice;
 use super::{MAX_ELEMENTS, numpy};
 use crate::abi::flag::{ALIGNED, C_CONTIGUOUS};
 use crate::abi::{self, Array, Dtype, Function, Object, Scalar, Type};
-use crate::python::new_reference;
+use crate::macros::{new_reference, release, small_integer};
 
 /// The positions of `PyArray_Scalar` and `PyArray_NewFromDescr` in NumPy's C API, and their signatures.
 const NEW_SCALAR: usize = 60;
@@ -240,14 +240,6 @@ impl Drop for Operand<'_> {
     }
 }
 
-/// Returns the value of an exact `int`, if it has 32 bits.
-pub(super) unsafe fn small_integer(object: *mut Object) -> Option<i32> {
-    let mut overflow = 0;
-    let value = ((*object).class == &raw mut abi::PyLong_Type)
-        .then(|| abi::PyLong_AsLongLongAndOverflow(object, &mut overflow))?;
-    i32::try_from(value).ok().filter(|_| overflow == 0)
-}
-
 /// The result of a call: an array in C order, or a scalar.
 pub(super) struct Output {
     kind: Kind,
@@ -297,7 +289,7 @@ impl Output {
     #[inline(always)]
     pub(super) unsafe fn finish(self, has_failed: bool) -> *mut Object {
         if has_failed {
-            abi::Py_DecRef(self.array);
+            release(self.array);
             return null_mut();
         }
         if !self.array.is_null() {

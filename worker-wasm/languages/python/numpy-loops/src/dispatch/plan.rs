@@ -10,7 +10,8 @@ use super::numpy;
 use super::operand::Kind;
 use crate::abi::{self, Function, Global, Object, Ufunc};
 use crate::hooks::Loop;
-use crate::python::{call, new_reference, none};
+use crate::macros::{new_reference, release};
+use crate::python::{call, none};
 
 type InnerLoop = unsafe extern "C" fn(*const *mut u8, *const usize, *const isize, Function);
 
@@ -166,7 +167,7 @@ unsafe fn resolve(ufunc: &Ufunc, mut kinds: [Kind; 2]) -> Option<(Kind, Kind)> {
         let dtype = abi::PyTuple_GetItem(dtypes, at as isize);
         Kind::find(|it| ptr::eq(it, dtype.cast()))
     });
-    abi::Py_DecRef(dtypes);
+    release(dtypes);
     let input = first.filter(|&it| last == Some(it))?;
     let are_convertible = kinds.iter().all(|it| it.converts_to(input));
     are_convertible.then_some((input, output?))
@@ -192,7 +193,7 @@ unsafe fn resolve_dtypes(ufunc: &Ufunc, kinds: &[Kind]) -> *mut Object {
         true => null_mut(),
         false => call(method, &[question]),
     };
-    abi::Py_DecRef(method);
-    abi::Py_DecRef(question);
+    release(method);
+    release(question);
     answer
 }

@@ -3,10 +3,11 @@
 use core::ptr::{self, null_mut};
 use core::slice;
 
-use super::operand::{Kind, Operand, Output, small_integer};
+use super::operand::{Kind, Operand, Output};
 use super::plan::{Plan, Request};
 use super::{MAX_ROWS, numpy};
 use crate::abi::{self, Object, Ufunc};
+use crate::macros::{items, small_integer};
 use crate::python::none;
 
 const MAX_RANK: usize = 4;
@@ -34,16 +35,9 @@ impl Arguments {
         {
             *value = given;
         }
-        let named = if names.is_null() {
-            0
-        } else {
-            abi::PyTuple_Size(names)
-        };
-        for index in 0..named {
-            let name = abi::PyTuple_GetItem(names, index);
-            let is_named =
-                |&at: &usize| abi::PyTuple_GetItem(numpy().reduce_parameters, at as isize) == name;
-            values[(count..PARAMETERS).find(is_named)?] = *first.add(count).offset(index);
+        for (index, &name) in items(names).iter().enumerate() {
+            let is_named = |&at: &usize| items(numpy().reduce_parameters)[at] == name;
+            values[(count..PARAMETERS).find(is_named)?] = *first.add(count + index);
         }
         let [array, axis, dtype, out, keeps_axes, initial, mask] = values;
         if (out, initial, mask) != (none(), no_value, yes) || ![yes, no].contains(&keeps_axes) {
