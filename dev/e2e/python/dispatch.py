@@ -1,4 +1,4 @@
-"""A job that makes random calls of ufuncs twice, with and without their fronts, and compares all effects."""
+"""A job that makes random calls of ufuncs and operators twice, with and without their fronts, and compares all effects."""
 
 import collections
 import ctypes
@@ -16,11 +16,14 @@ switch.argtypes = [ctypes.c_bool]
 
 FLOATS = [0.0, -0.0, 1.0, -1.0, 2.0, 0.5, 1 / 3, math.inf, -math.inf, math.nan, 1e308, 5e-324]
 INTEGERS = [0, 1, 2, -1, -3, 33, 46341, 2**31 - 1, -(2**31), 2**31, 2**53 + 1, 2**70, True]
+WIDE_INTEGERS = [2**30, -(2**30), 2**32 + 3, 2**62, 2**63 - 1, 1 - 2**63]
 LENGTHS = [1, 1, 2, 2, 3, 3, 4, 5, 9, 17]
 UFUNCS = [it for it in dict.fromkeys(it for it in vars(np).values() if type(it) is np.ufunc) if it.nin <= 2]
 OPERATORS = [getattr(operator, it) for it in ('add', 'sub', 'mul', 'truediv', 'mod', 'pow', 'lt', 'eq', 'and_')]
+SCALAR_OPERATORS = [*OPERATORS, *(getattr(operator, it) for it in ('floordiv', 'le', 'ne', 'gt', 'ge'))]
 IN_PLACE = [getattr(operator, it) for it in ('iadd', 'isub', 'imul', 'itruediv', 'ipow', 'ior')]
 REDUCING = [np.add, np.add, np.multiply, np.maximum, np.minimum, np.logical_and, np.logical_or, np.subtract]
+FORMS = ['operator', 'in place', 'power', 'product', 'element', 'assignment', *['call', 'reduction', 'scalars'] * 2]
 OPTIONS = [{'keepdims': True}, {'keepdims': 1}, {'where': True}, {'initial': 1}, {'axis': 1}, {'out': None}]
 
 
@@ -57,13 +60,32 @@ def operand(rng, shape, code):
     return array_of(rng, rng.choice([shape] * 4 + [(), shape[1:], tuple(rng.choice([1, it]) for it in shape)]), code)
 
 
+def number(rng):
+    """Returns a Python number or a scalar."""
+    value = rng.choice(rng.choice([FLOATS, INTEGERS, WIDE_INTEGERS, range(-9, 9)]))
+    kind = rng.choice([type(value)] * 3 + [np.float64] * 3 + [np.longlong] * 4 + [np.dtype(it).type for it in '?lifQ'])
+    return np.array(value if abs(value) < 2**63 else float(value)).astype(kind)[()] if kind is not type(value) else value
+
+
+def index_of(rng, shape):
+    """Returns an index that is usually an element's."""
+
+    def position(length):
+        if rng.random() < 0.05:
+            return rng.choice([number(rng), True, np.False_, None, ..., slice(1), np.array(0), np.longlong(2**32)])
+        return rng.choice([int, int, np.longlong, np.dtype('l').type])(rng.randint(-length - 1, length))
+
+    positions = tuple(map(position, rng.choice([shape] * 8 + [shape[1:], (*shape, 1)])))
+    return positions[0] if len(positions) == 1 and rng.random() < 0.8 else positions
+
+
 def random_call(rng):
     """Returns the form of a call, its function, and its arguments."""
     shape = tuple(rng.choice(LENGTHS) for _ in range(rng.choice([1, 1, 1, 2, 2, 3, 4])))
     if rng.random() < 0.05:
         shape = rng.choice([(0,), (3, 0), (150,), (1000,), (8192,), (8193,), (300, 3), (3, 300)])
     code = rng.choice('?lqddd')
-    form = rng.choice(['call', 'call', 'operator', 'in place', 'power', 'product', 'reduction', 'reduction'])
+    form = rng.choice(FORMS)
     named = {}
     if form == 'product':
         rows, terms, columns = (rng.choice(LENGTHS) for _ in range(3))
@@ -82,6 +104,14 @@ def random_call(rng):
         # NumPy's loop has shortcuts for these exponents, which it takes or not by their stride.
         exponent = np.full([rng.choice([1, it]) for it in shape], rng.choice([-1, 0.5, 2]))
         function, arguments = np.power, [array_of(rng, shape, code), exponent]
+    elif form == 'element':
+        function, arguments = operator.getitem, [array_of(rng, shape, code), index_of(rng, shape)]
+    elif form == 'assignment':
+        function, arguments = operator.setitem, [array_of(rng, shape, code), index_of(rng, shape), number(rng)]
+    elif form == 'scalars':
+        function, arguments = rng.choice(SCALAR_OPERATORS), [number(rng), number(rng)]
+        # A power of two Python integers could take hours.
+        function = np.power if function is operator.pow else function
     elif form == 'operator':
         function = rng.choice(OPERATORS)
         arguments = rng.sample([array_of(rng, shape, code), operand(rng, shape, code)], 2)
@@ -105,8 +135,8 @@ def outcome(seed, has_fronts):
     """Returns the call, whether a front has handled it, and its effects."""
     with warnings.catch_warnings(action='ignore'):
         form, function, arguments, named = random_call(random.Random(seed))
-    call = form, function, [(type(it), getattr(it, 'dtype', it), np.shape(it)) for it in arguments], named
-    arrays = [it for it in arguments if isinstance(it, np.ndarray)]
+    call = form, function, [(it.dtype, it.shape) if type(it) is np.ndarray else it for it in arguments], named
+    arrays = [it for it in arguments if isinstance(it, np.ndarray | np.generic)]
     references = list(map(sys.getrefcount, arrays))
     with warnings.catch_warnings(record=True, action='always') as caught:
         before = switch(has_fronts)

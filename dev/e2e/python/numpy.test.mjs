@@ -19,10 +19,10 @@ async function assertSameBits({ call }, installed = files) {
 
 /** `PYTHON_SEEDS` asks for more calls. */
 async function assertSameWithoutFronts({ call }, installed = files) {
-  const seeds = Number(env.PYTHON_SEEDS ?? 4000);
+  const seeds = Number(env.PYTHON_SEEDS ?? 6000);
   const result = await call(job(program('dispatch.py'), { files: installed, args: { seeds } }));
   assert.deepEqual(result.different, [], JSON.stringify(result));
-  assert.equal(Object.keys(result.handled).length, 6);
+  assert.equal(Object.keys(result.handled).length, 9);
   for (const [form, count] of Object.entries(result.handled)) assert.ok(count > seeds / 200, `${form}: ${count}`);
 }
 
@@ -38,7 +38,7 @@ async function assertNativeIntegers({ call }, group, installed = files) {
 
 test('the replaced NumPy loops give bit-identical results', () => assertSameBits(first));
 
-test('random calls of ufuncs have the same outcomes without their fronts', () => assertSameWithoutFronts(first));
+test('random calls of ufuncs and operators have the same outcomes without their fronts', () => assertSameWithoutFronts(first));
 
 test('the loops give bit-identical results without SIMD', async (t) => {
   const validate = t.mock.method(WebAssembly, 'validate', () => false);

@@ -1,4 +1,4 @@
-"""A job that runs NumPy's own tests of ufuncs, and returns the outcome of each."""
+"""A job that runs NumPy's own tests of ufuncs and indexing, and returns the outcome of each."""
 
 import ctypes
 import sys
@@ -10,7 +10,7 @@ overflow = sys.modules['_cluster.overflow']
 switch = sys.modules['_cluster.numpy_hooks'].library().switch_dispatch
 switch.argtypes = [ctypes.c_bool]
 
-MODULES = ['test_ufunc', 'test_umath', 'test_umath_complex']
+MODULES = ['test_ufunc', 'test_umath', 'test_umath_complex', 'test_indexing']
 # NumPy's `conftest.py` needs Hypothesis, and devices cannot duplicate descriptors for `--capture=fd`.
 OPTIONS = ['--noconftest', '--capture=sys', '--assert=plain', '--tb=no', '-qq', '-p', 'no:faulthandler']
 

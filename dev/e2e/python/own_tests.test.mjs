@@ -1,4 +1,4 @@
-// NumPy's own tests of ufuncs, for the full tier. Only its wheel from PyPI contains them.
+// NumPy's own tests of ufuncs and indexing, for the full tier. Only its wheel from PyPI contains them.
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { test } from 'node:test';

@@ -170,6 +170,8 @@ def _dispatch_hooks(numpy: Any) -> list[Hook]:
     objects = SimpleNamespace(
         ndarray=numpy.ndarray,
         dtypes=tuple(map(numpy.dtype, '?lqd')),
+        false=numpy.False_,
+        true=numpy.True_,
         no_value=numpy._NoValue,
         reduce_parameters=('array', 'axis', 'dtype', 'out', 'keepdims', 'initial', 'where'),
     )

@@ -213,10 +213,14 @@ def _switch_limits(numpy: Any) -> None:
     original = numpy.iinfo.__init__
 
     def initialize(self: Any, int_type: Any) -> None:
+        original(self, int_type)
+        if self.dtype.char not in WIDE:
+            return
         frame = sys._getframe(1)  # Compiled code, such as that of `np.random`, has no frame of its own.
-        is_own = 'iinfo' in frame.f_code.co_names and overflow.is_own_namespace(frame.f_globals)
-        original(self, own_type(int_type) if is_own else int_type)
-        if is_own and self.dtype.char in WIDE:
+        if 'iinfo' not in frame.f_code.co_names or not overflow.is_own_namespace(frame.f_globals):
+            return
+        original(self, own_type(int_type))
+        if self.dtype.char in WIDE:
             overflow.fail("np.iinfo of a library's integers would give other limits than on a 64-bit machine", frame)
 
     numpy.iinfo.__init__ = initialize

@@ -127,7 +127,7 @@ pub(crate) struct Type {
 }
 
 /// The start of `PyNumberMethods`.
-pub(crate) type Operators = [Function; operator::FLOOR_DIVIDE + 1];
+pub(crate) type Operators = [Function; operator::TRUE_DIVIDE + 1];
 
 /// Positions in [`Operators`].
 pub(crate) mod operator {
@@ -144,13 +144,15 @@ pub(crate) mod operator {
     pub(crate) const XOR: usize = 14;
     pub(crate) const OR: usize = 15;
     pub(crate) const FLOOR_DIVIDE: usize = 29;
+    pub(crate) const TRUE_DIVIDE: usize = 30;
 }
 
-/// The start of `PyMappingMethods`.
+/// `PyMappingMethods`.
 #[repr(C)]
 pub(crate) struct MappingMethods {
     _length: Function,
     pub(crate) subscript: Function,
+    pub(crate) assign: Function,
 }
 
 /// `PyMethodDef`.
@@ -194,6 +196,8 @@ pub(crate) type Binary = unsafe extern "C" fn(*mut Object, *mut Object) -> *mut 
 /// `ternaryfunc`.
 pub(crate) type Ternary =
     unsafe extern "C" fn(*mut Object, *mut Object, *mut Object) -> *mut Object;
+/// `richcmpfunc`.
+pub(crate) type Compare = unsafe extern "C" fn(*mut Object, *mut Object, c_int) -> *mut Object;
 
 /// The start of `PyArrayObject`.
 #[repr(C)]

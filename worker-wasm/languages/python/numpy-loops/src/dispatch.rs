@@ -1,9 +1,11 @@
-//! Fronts for ufuncs, which call NumPy's inner loop directly for small, plain arrays.
+//! Fronts for ufuncs, which call NumPy's inner loop directly for small, plain arrays, and for work on single numbers.
 //!
 //! For such arrays, NumPy spends most of a call on choosing the loop and setting up an iterator. A front asks NumPy for
 //! the loop once, and handles the layouts for which it knows the result's order. It passes every other call on before it
 //! has changed anything: the functions here then return `None`. `Some` of a null pointer is an exception.
 
+mod arithmetic;
+mod elements;
 mod elementwise;
 mod matmul;
 mod operand;
@@ -35,6 +37,8 @@ struct Numpy {
     ndarray: *mut Type,
     /// In the order of [`Kind::DTYPES`].
     dtypes: [*mut Dtype; Kind::DTYPES.len()],
+    /// NumPy's two boolean scalars.
+    booleans: [*mut Object; 2],
     /// The default of `initial`, and a tuple with the interned names of the parameters of `ufunc.reduce`.
     no_value: *mut Object,
     reduce_parameters: *mut Object,
@@ -59,7 +63,8 @@ extern "C" fn switch_dispatch(is_on: bool) -> u32 {
     HANDLED_CALLS.0.get()
 }
 
-/// Takes NumPy's objects for good, hooks `ufunc.reduce`, and switches the fronts on. Like the functions in `hooks.rs`.
+/// Takes NumPy's objects for good, hooks `ufunc.reduce` and the operators, and switches the fronts on. Like the
+/// functions in `hooks.rs`.
 #[unsafe(no_mangle)]
 unsafe extern "C" fn hook_dispatch(
     api: *const Function,
@@ -78,11 +83,14 @@ unsafe extern "C" fn hook_dispatch(
             ufunc_api,
             ndarray: get(c"ndarray").cast(),
             dtypes: core::array::from_fn(|at| abi::PyTuple_GetItem(dtypes, at as isize).cast()),
+            booleans: [get(c"false"), get(c"true")],
             no_value: get(c"no_value"),
             reduce_parameters: get(c"reduce_parameters"),
         });
         let function = &mut (*method.definition).function;
         REDUCE.0.set(replace(function, reduce as Function));
+        elements::hook();
+        arithmetic::hook();
         IS_ON.0.set(true);
     }
     is_known
@@ -114,7 +122,8 @@ unsafe fn call_slot(ufunc: *const Ufunc) -> *mut Function {
 }
 
 /// Returns the result of `front`, unless that is switched off or has declined.
-unsafe fn attempt(front: impl FnOnce() -> Option<*mut Object>) -> Option<*mut Object> {
+#[inline(always)]
+unsafe fn attempt<T>(front: impl FnOnce() -> Option<T>) -> Option<T> {
     let result = IS_ON.0.get().then(front)??;
     HANDLED_CALLS.0.update(|count| count.wrapping_add(1));
     Some(result)

@@ -8,15 +8,15 @@ use crate::abi::number::BOOL;
 use crate::abi::operator::{
     ADD, AND, FLOOR_DIVIDE, LEFT_SHIFT, MULTIPLY, OR, POWER, REMAINDER, RIGHT_SHIFT, SUBTRACT, XOR,
 };
-use crate::abi::{self, Binary, Dtype, Function, Global, Object, Operators, Ternary, Type};
+use crate::abi::{
+    self, Binary, Compare, Dtype, Function, Global, Object, Operators, Ternary, Type,
+};
 use crate::kinds::{BOOLEAN, kind_of};
 use crate::macros::release;
 use crate::python::objects;
 use crate::resizing::{narrowed, wide_scalar};
 use crate::sites::is_own_code;
 use crate::wrappers::own_type;
-
-type Compare = unsafe extern "C" fn(*mut Object, *mut Object, c_int) -> *mut Object;
 
 /// NumPy's operators for arrays, and for boolean scalars.
 static ORIGINALS: [Global<Operators>; 2] = [const { Global::new([null(); _]) }; _];

@@ -6,8 +6,9 @@ use core::slice;
 
 use crate::abi::flag::{ALIGNED, C_CONTIGUOUS, F_CONTIGUOUS};
 use crate::abi::number::{LONG, LONGLONG};
-use crate::abi::{Array, Function, Object, Scalar};
-use crate::macros::{new_reference, new_scalar};
+use crate::abi::{self, Array, Function, Object, Scalar};
+use crate::kinds::{DEFAULT, kind_of};
+use crate::macros::{items, new_reference, new_scalar, release};
 use crate::python::{call, objects};
 
 type NewLikeArray = unsafe extern "C" fn(*mut Object, c_int, *mut Object, c_int) -> *mut Object;
@@ -59,9 +60,27 @@ pub(crate) unsafe fn widened(result: *mut Object) -> *mut Object {
         wide_scalar((*result.cast::<Scalar<i32>>()).value.into())
     } else if let Some(values) = elements::<i32>(result, LONG) {
         filled_like(result, LONGLONG, values.iter().map(|&it| i64::from(it)))
+    } else if (*result).class == &raw mut abi::PyTuple_Type {
+        widened_items(items(result))
     } else {
         call(objects().widened, &[result])
     }
+}
+
+unsafe fn widened_items(members: &[*mut Object]) -> *mut Object {
+    let tuple = abi::PyTuple_New(members.len() as isize);
+    for (at, &member) in (0..).zip(members).take_while(|_| !tuple.is_null()) {
+        let wide = match (*member).class == objects().ndarray && kind_of(member) != DEFAULT {
+            true => new_reference(member),
+            false => widened(member),
+        };
+        if wide.is_null() {
+            release(tuple);
+            return wide;
+        }
+        abi::PyTuple_SetItem(tuple, at, wide);
+    }
+    tuple
 }
 
 /// Returns a new `numpy.int64`.

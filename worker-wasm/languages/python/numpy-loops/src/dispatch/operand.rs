@@ -8,12 +8,10 @@ use core::slice;
 use super::{MAX_ELEMENTS, numpy};
 use crate::abi::flag::{ALIGNED, C_CONTIGUOUS};
 use crate::abi::{self, Array, Dtype, Function, Object, Scalar, Type};
-use crate::macros::{new_reference, release, small_integer};
+use crate::macros::{new_reference, new_scalar, release, small_integer};
 
-/// The positions of `PyArray_Scalar` and `PyArray_NewFromDescr` in NumPy's C API, and their signatures.
-const NEW_SCALAR: usize = 60;
+/// The position of `PyArray_NewFromDescr` in NumPy's C API, and its signature.
 const NEW_ARRAY: usize = 94;
-type NewScalar = unsafe extern "C" fn(*const u64, *mut Dtype, *mut Object) -> *mut Object;
 type NewArray = unsafe extern "C" fn(
     *mut Type,
     *mut Object,
@@ -69,7 +67,7 @@ impl Kind {
     }
 
     /// Returns the value at `data` as a `target`, in the low bytes.
-    unsafe fn read_as(self, target: Self, data: *const u8) -> u64 {
+    pub(super) unsafe fn read_as(self, target: Self, data: *const u8) -> u64 {
         let integer = match self {
             // A view of other bytes can have any value, which NumPy passes to a loop as it is.
             Self::Bool if target == Self::Bool => return u64::from(*data),
@@ -102,6 +100,60 @@ impl Kind {
     pub(super) unsafe fn copy(self, from: *const u8, to: *mut u8) {
         self.write(to, self.read_as(self, from));
     }
+
+    /// Returns NumPy's scalar with the low bytes of `bits`, or null for lack of memory. Only for [`Self::DTYPES`].
+    #[inline(always)]
+    pub(super) unsafe fn new_scalar(self, bits: u64) -> *mut Object {
+        let class = (*self.dtype()).scalar_type;
+        match self.bytes() {
+            1 => new_reference(numpy().booleans[usize::from(bits as u8 != 0)]),
+            4 => new_scalar(class, bits as u32),
+            _ => new_scalar(class, bits),
+        }
+    }
+}
+
+/// The value of a scalar or of a Python number.
+#[derive(Clone, Copy)]
+pub(super) struct Number {
+    pub(super) kind: Kind,
+    bits: u64,
+}
+
+impl Number {
+    /// Accepts no subclass, since that could take over the call.
+    #[inline(always)]
+    pub(super) unsafe fn of(object: *mut Object) -> Option<Self> {
+        let class = (*object).class;
+        let (kind, bits) = if class == &raw mut abi::PyFloat_Type {
+            (Kind::PythonFloat, (*object.cast::<Scalar<u64>>()).value)
+        } else if class == &raw mut abi::PyLong_Type {
+            (Kind::PythonInt, i64::from(small_integer(object)?) as u64)
+        } else if class == &raw mut abi::PyBool_Type {
+            (Kind::Bool, (object == &raw mut abi::_Py_TrueStruct).into())
+        } else {
+            let kind = Kind::find(|it| it.scalar_type == class)?;
+            let data = &raw const (*object.cast::<Scalar<u8>>()).value;
+            (kind, kind.read_as(kind, data))
+        };
+        Some(Self { kind, bits })
+    }
+
+    /// Returns the value as a `target` in the low bytes, if it converts to that.
+    #[inline(always)]
+    pub(super) fn bits_as(self, target: Kind) -> Option<u64> {
+        // SAFETY: No kind has more than these eight bytes.
+        let read = || unsafe { self.kind.read_as(target, (&raw const self.bits).cast()) };
+        self.kind.converts_to(target).then(read)
+    }
+
+    /// Returns the value of an integer that is no boolean.
+    #[inline(always)]
+    pub(super) fn integer(self) -> Option<i64> {
+        let bits = self.bits_as(Kind::LongLong);
+        bits.filter(|_| self.kind != Kind::Bool)
+            .map(u64::cast_signed)
+    }
 }
 
 /// An input. Scalars and arrays without axes have an empty shape.
@@ -124,20 +176,10 @@ impl Operand<'_> {
     /// Accepts no subclass, since that could take over the call.
     #[inline(always)]
     pub(super) unsafe fn of(object: *mut Object) -> Option<Self> {
-        let class = (*object).class;
-        if class == numpy().ndarray {
-            return Self::of_array(&*object.cast());
+        match (*object).class == numpy().ndarray {
+            true => Self::of_array(&*object.cast()),
+            false => Number::of(object).map(|it| Self::scalar(it.kind, it.bits)),
         }
-        let (kind, value) = if class == &raw mut abi::PyFloat_Type {
-            (Kind::PythonFloat, (*object.cast::<Scalar<u64>>()).value)
-        } else if class == &raw mut abi::PyLong_Type {
-            (Kind::PythonInt, i64::from(small_integer(object)?) as u64)
-        } else {
-            let kind = Kind::find(|it| it.scalar_type == class)?;
-            let data = &raw const (*object.cast::<Scalar<u8>>()).value;
-            (kind, kind.read_as(kind, data))
-        };
-        Some(Self::scalar(kind, value))
     }
 
     fn scalar(kind: Kind, value: u64) -> Self {
@@ -295,7 +337,6 @@ impl Output {
         if !self.array.is_null() {
             return self.array;
         }
-        let create = transmute::<Function, NewScalar>(*numpy().api.add(NEW_SCALAR));
-        create(&self.value, self.kind.dtype(), null_mut())
+        self.kind.new_scalar(self.value)
     }
 }
