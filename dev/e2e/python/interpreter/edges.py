@@ -72,6 +72,12 @@ TERMS = """
     [] ; [2**62] * 3 ; [-2**62] * 3 ; [0.1] * 10 ; [1, 0.1, 2, True, 1e100, 0.1, -1e100] ; [0.1, 0.2, 1j, 0.1]
     [math.inf, 1.0] ; [1e308, 1e308, -1e308] ; [1.5, 'a'] ; [0.5, 10**400] ; [0.1, Int(7), 0.2] ; [-0.0] ; [True] * 3
 """
+JUMP = sys.monitoring.events.JUMP
+TRUTHS = """
+    [] ; [1, 2**40, 0, 1] ; [0, 0, 2**32, 0] ; [0.5, math.nan, -0.0] ; [0.0, -0.0, math.nan] ; [True, True, False]
+    [False, False, True] ; [1, 1, None] ; [0, 0, Int(0), Noisy(1)]
+"""
+READERS = "all ; any ; list ; lambda it: [each for each in it] ; lambda it: any(each for each in map(bool, it))"
 NAMESPACES = """
     {'total': 1, 'value': 300} ; {'value': 1, 'total': 300} ; Globals(total=1, value=2)
     {'total': Noisy(1), 'value': 1} ; watched_dict({'total': 1, 'value': 2}) ; vars(Totals()) ; {'total': 1}
@@ -117,6 +123,7 @@ FORMS = [
         for it in ("-a", "~a", "not a", "abs(a)", "abs(-a)", "int(a)", "float(a)", "sqrt(a)", "sin(a)", "math.log(a)")
     ],
     ("x = 1 - b\nfor _ in 1, 2, 3:\n y = x + 1\n x = a * 2\nreturn x, y", ["7, 3", "1.5, 2.5"], NUMBERS, "3 ; 2.5"),
+    ("x = b\nfor _ in 1, 2, 3: x = x * x + a - x\nreturn x", ["0.5j, 0", "0.5j, 0.5"], f"{NUMBERS} ; 1j", "0 ; 0.5"),
     ("x = -a if b else a * 0.5\nreturn x * 2", ["7, step % 2"], "7 ; 2.5", "0 ; 1"),
     ("x = -a if b else a * 0.5\nif b == 2: return x + 1\nreturn x", ["7, step % 3"], "7 ; 2.5", "0 ; 1 ; 2"),
     (
@@ -194,6 +201,12 @@ FORMS = [
         (f"return sum({it} for it in a)", ["[1, 2, 3], 0", "[0.5] * 3, 0"], TERMS, "0")
         for it in ("it", "-it", "it > 0")
     ],
+    *[
+        (f"{name} = b\nreturn {name}({it} for it in a)", [f"[{first}] * 3, {name}" for first in seen], TRUTHS, READERS)
+        for name, seen in (("all", ("1", "0.5", "True")), ("any", ("0", "0.0", "False")))
+        for it in ("it", "-it", "it != 0")
+    ],
+    ("if b: monitored(form, b)\nreturn all(it for it in a)", ["[1, 2, 3], 0"], "[1, 2, 0]", "JUMP"),
     # Direct calls, also from C.
     *[(it, ["noted, 1.5"], CALLEES, "1.5") for it in ("return a(b)", "return list(map(a, [b]))")],
     ("return a(b)", ["Plain, 1.5", "Slotted, 1.5", "steps, ()", "Plain(1).method, 1.5"], CALLEES, "1.5"),
@@ -411,9 +424,9 @@ def with_own_globals(number):
     return number / SHARED[1]
 
 
-def monitored(function):
+def monitored(function, event=sys.monitoring.events.PY_RETURN):
     """A tool watches this function, but not its caller."""
-    monitoring, event = sys.monitoring, sys.monitoring.events.PY_RETURN
+    monitoring = sys.monitoring
     monitoring.register_callback(MONITORING_TOOL, event, lambda *it: lines.append(f"monitored {it[1:]}"))
     monitoring.set_local_events(MONITORING_TOOL, function.__code__, event)
     return function

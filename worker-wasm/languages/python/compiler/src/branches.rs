@@ -5,7 +5,7 @@ use std::mem::offset_of;
 use crate::assembler::{Idioms, local};
 use crate::cpython::{BOOL, FALSE, LIST, NONE, STR, Sized, TRUE, TUPLE};
 use crate::feedback::kind::{self, INTS, REALS};
-use crate::numbers::Operands;
+use crate::numbers::{Operand, Operands};
 use crate::stack::uncounted;
 use crate::state::{Number, Value};
 use crate::translator::Translator;
@@ -72,11 +72,7 @@ impl Translator<'_> {
         if let Some(number) = self.number_at(top) {
             let operand = self.guarded(|it| it.check_number(top, number));
             self.case();
-            let mut code = self.code.emit();
-            match number {
-                Number::Int => code.get(operand).i64_const(0).i64_ne(),
-                Number::Float => code.get(operand).f64_const(0.0.into()).f64_ne(),
-            };
+            self.emit_truth(operand, number);
         } else {
             let class = self.class_at(top, &[kind::BOOL, kind::LIST, kind::TUPLE, kind::STR])?;
             self.ensure_object(top);
@@ -94,6 +90,14 @@ impl Translator<'_> {
         }
         self.replace(1, Value::Bool);
         Some(())
+    }
+
+    pub(crate) fn emit_truth(&mut self, operand: Operand, number: Number) {
+        let mut code = self.code.emit();
+        match number {
+            Number::Int => code.get(operand).i64_const(0).i64_ne(),
+            Number::Float => code.get(operand).f64_const(0.0.into()).f64_ne(),
+        };
     }
 
     /// Returns the class of an operand that has always had the same one of these kinds.

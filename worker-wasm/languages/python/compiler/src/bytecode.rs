@@ -27,8 +27,8 @@ pub(crate) struct Instruction {
     pub(crate) family: u8,
     pub(crate) argument: usize,
     pub(crate) site: Site,
-    /// Whether this is a `yield` whose value may go to `sum`, and which ignores what it is sent.
-    feeds_sum: bool,
+    /// Whether this is a `yield` whose value may go to `sum`, `all` or `any`, and which ignores what it is sent.
+    feeds_builtin: bool,
 }
 
 impl Instruction {
@@ -77,7 +77,7 @@ impl Instruction {
             }
             BINARY_OP if self.opcode == BINARY_OP_INPLACE_ADD_UNICODE => Some(self.end + 1),
             // `RESUME` and `POP_TOP` follow.
-            YIELD_VALUE if self.feeds_sum => Some(self.end + 2),
+            YIELD_VALUE if self.feeds_builtin => Some(self.end + 2),
             _ => None,
         }
     }
@@ -128,8 +128,8 @@ impl Bytecode {
                     opcode,
                     family,
                     argument,
-                    feeds_sum: family == YIELD_VALUE
-                        && self.feedback.feeds_sum
+                    feeds_builtin: family == YIELD_VALUE
+                        && (self.feedback.feeds_sum || self.feedback.feeds_search)
                         && host::word(self.address_of(position + 2)) as u8 == POP_TOP,
                     // SAFETY: The record has a site for each code unit.
                     site: unsafe { host::read(self.site_address(start)) },

@@ -28,6 +28,7 @@ impl Import {
     pub(crate) const EXECUTE: Self = Self::new("execute", &[I32; 5], I32);
     pub(crate) const FEED_INT: Self = Self::new("feed_int", &[I32, I64], I32);
     pub(crate) const FEED_FLOAT: Self = Self::new("feed_float", &[I32, F64], I32);
+    pub(crate) const FEED_TRUTH: Self = Self::new("feed_truth", &[I32, I32], I32);
     pub(crate) const NEW_INT: Self = Self::new("new_int", &[I64], I32);
     pub(crate) const NEW_FLOAT: Self = Self::new("new_float", &[F64], I32);
     pub(crate) const READ_INT: Self = Self::new("read_int", &[I32], I64);

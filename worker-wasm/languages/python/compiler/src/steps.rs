@@ -143,15 +143,19 @@ impl Translator<'_> {
 
     fn yield_value(&mut self) {
         if self.it.target().is_some() {
-            self.feed_sum();
+            self.feed_builtin();
         }
         self.case();
         self.exit(exit::YIELD);
     }
 
-    /// Adds a number to the total of `sum`, if that has resumed the generator, and goes on as if it had done so again.
-    fn feed_sum(&mut self) {
+    /// Adds a number to the total of `sum`, or drops one that `all` or `any` would pass over, if that function has resumed
+    /// the generator. Then it goes on as if it had been resumed again.
+    fn feed_builtin(&mut self) {
         let [top] = self.state.operands();
+        if self.kinds_at(top) == kind::BOOL {
+            self.test_truth();
+        }
         let is_int = self.is_of(top, INTS) || self.state.value(top) == Value::Bool;
         let (number, function) = match is_int {
             true => (Number::Int, Import::FEED_INT),
@@ -159,9 +163,16 @@ impl Translator<'_> {
             false => return,
         };
         let operand = self.guarded(|it| it.check_number(top, number));
-        let mut code = self.code.emit();
-        code.local_get(local::EXTRA).get(operand);
-        code.call_import(function);
+        if self.bytecode.feedback.feeds_sum {
+            let mut code = self.code.emit();
+            code.local_get(local::EXTRA).get(operand);
+            code.call_import(function);
+        } else {
+            self.case();
+            self.code.emit().local_get(local::FRAME);
+            self.emit_truth(operand, number);
+            self.code.emit().call_import(Import::FEED_TRUTH);
+        }
         self.divert_if(|it| {
             it.case();
             it.discard(1);
@@ -178,6 +189,7 @@ fn step_for(it: &Instruction) -> Import {
         BUILD_LIST => "build_list",
         BUILD_TUPLE => "build_tuple",
         BINARY_OP if it.argument == operator::SUBSCRIPT => "load_item",
+        BINARY_OP if it.site.kinds[0] & kind::STR == 0 => "apply_operator",
         BINARY_SLICE => "slice",
         CALL if it.makes_generator() => "call_generator_function",
         CALL if callee == MIN || callee == MAX => "call_min_or_max",

@@ -103,12 +103,12 @@ pub(crate) unsafe fn step(it: &mut Machine) -> Option<()> {
         STORE_ATTR_INSTANCE_VALUE => case(it.store_instance_value().or_else(#[inline(always)] || store_any_attribute(it))?),
         STORE_ATTR_SLOT => case(it.store_slot()?),
 
-        BINARY_OP_ADD_FLOAT => case(it.on_floats(|left, right| left + right)?),
-        BINARY_OP_SUBTRACT_FLOAT => case(it.on_floats(|left, right| left - right)?),
-        BINARY_OP_MULTIPLY_FLOAT => case(it.on_floats(|left, right| left * right)?),
-        BINARY_OP_ADD_INT => case(anywhere!(it.on_ints(operator::ADD))?),
-        BINARY_OP_SUBTRACT_INT => case(anywhere!(it.on_ints(operator::SUBTRACT))?),
-        BINARY_OP_MULTIPLY_INT => case(anywhere!(it.on_ints(operator::MULTIPLY))?),
+        BINARY_OP_ADD_FLOAT => case(it.on_floats(|left, right| left + right).or_else(#[inline(always)] || on_other_numbers(it))?),
+        BINARY_OP_SUBTRACT_FLOAT => case(it.on_floats(|left, right| left - right).or_else(#[inline(always)] || on_other_numbers(it))?),
+        BINARY_OP_MULTIPLY_FLOAT => case(it.on_floats(|left, right| left * right).or_else(#[inline(always)] || on_other_numbers(it))?),
+        BINARY_OP_ADD_INT => case(anywhere!(it.on_ints(operator::ADD)).or_else(#[inline(always)] || on_other_numbers(it))?),
+        BINARY_OP_SUBTRACT_INT => case(anywhere!(it.on_ints(operator::SUBTRACT)).or_else(#[inline(always)] || on_other_numbers(it))?),
+        BINARY_OP_MULTIPLY_INT => case(anywhere!(it.on_ints(operator::MULTIPLY)).or_else(#[inline(always)] || on_other_numbers(it))?),
         BINARY_OP_ADD_UNICODE => case(apart!(it.concatenate())?),
         BINARY_OP_EXTEND => case(it.any_operator()?),
         BINARY_OP => case(adaptive!(anywhere, it.any_operator())?),
@@ -233,6 +233,13 @@ unsafe fn far_jump(it: &mut Machine) -> Option<()> {
 }
 
 // Several instructions share each of these, so that there is only one copy.
+
+/// In the loop, CPython would specialise the instruction again. It never sees those of compiled code.
+#[inline(always)]
+unsafe fn on_other_numbers(it: &mut Machine) -> Option<()> {
+    require(it.is_stepping)?;
+    apart!(it.any_operator())
+}
 
 #[inline(always)]
 unsafe fn load_any_attribute(it: &mut Machine) -> Option<()> {

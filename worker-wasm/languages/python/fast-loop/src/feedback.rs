@@ -128,6 +128,8 @@ pub(crate) struct Feedback {
     pub(crate) is_forced: bool,
     /// Whether the code has run as a generator for `sum`.
     pub(crate) feeds_sum: bool,
+    /// Whether it has run as one for `all` or `any`.
+    pub(crate) feeds_search: bool,
     /// The instructions of the fast loop that the function saves for each call and backward jump. The translator sets it.
     pub(crate) gain: u16,
     /// The table slot of the compiled function, or zero.

@@ -69,6 +69,7 @@ mod records;
 mod references;
 mod reserve;
 mod runtime;
+mod searches;
 mod sequences;
 mod slices;
 mod stops;

@@ -25,6 +25,7 @@ macro_rules! named_steps {
 
 named_steps! {
     it:
+    "apply_operator" => it.any_operator(),
     "build_list" => it.build_list(),
     "build_tuple" => it.build_tuple(),
     "call_generator_function" => it.call_generator_function(),

@@ -307,6 +307,12 @@ impl Record {
         Self::sites(record).offset(at.offset_from(Code::start(code)))
     }
 
+    /// Notes that `all` or `any` has resumed a generator of this code.
+    #[inline(always)]
+    pub(crate) unsafe fn note_search(record: *mut Self) {
+        (*record).feedback.feeds_search = true;
+    }
+
     /// Counts an observed instruction. Returns `None` instead if the code is due to be compiled.
     #[inline(always)]
     pub(crate) unsafe fn count_observation(record: *mut Self) -> Option<()> {

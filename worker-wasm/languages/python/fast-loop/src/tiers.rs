@@ -20,6 +20,7 @@ use crate::opcodes::*;
 use crate::records::{Record, add_heat, compile, give_up, is_hot, observe_callee, record_of};
 use crate::references::{exactly, require};
 use crate::runtime::step;
+use crate::searches::ignored_truth;
 use crate::stops::{STOP, free_dying, is_stopped, take_reason};
 
 /// No instruction of the loop makes more objects that the collector tracks.
@@ -217,6 +218,8 @@ impl Machine {
             (*site).needs_cpython |= (*(*self.slot(4)).object()).class == FUNCTION;
         } else if let LOAD_NAME | STORE_NAME | STORE_GLOBAL = self.opcode() {
             (*site).callee = self.index_of_name().map_or(0, |it| it as u32 + 1);
+        } else if self.opcode() == YIELD_VALUE && ignored_truth(self.frame).is_some() {
+            Record::note_search(case(record));
         } else if self.opcode() == STORE_DEREF {
             (*site).replaces_attribute |= !(*self.cell_content()).is_null();
         } else if self.is_loop_step() {
