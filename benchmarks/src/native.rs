@@ -25,7 +25,7 @@ const GROUPS: [Group; 5] = [
     ("linear algebra", 3.0, None),
     ("large arrays", 3.0, None),
     ("library calls", 1.3, None),
-    ("plain Python", 1.2, Some("plain_programs.py")),
+    ("plain Python", 0.35, Some("plain_programs.py")),
     ("idiomatic Python", 0.7, Some("idiomatic_programs.py")),
 ];
 
@@ -36,6 +36,8 @@ struct Workload {
     group: String,
     native: Vec<f64>,
     device: Vec<f64>,
+    /// The device's first run, which is not among the others.
+    first: f64,
 }
 
 impl Workload {
@@ -65,6 +67,8 @@ pub(crate) async fn run(setting: &Setting) -> Result<Vec<Figure>> {
         let ratios = Vec::from_iter(members.iter().map(|it| median(&it.ratios())));
         figures.push(mean(group, "native", &ratios).goal(goal));
         if let Some(file) = file {
+            let ratios = Vec::from_iter(members.iter().map(|it| it.first / median(&it.native)));
+            figures.push(mean(&format!("{group}, first calls"), "native", &ratios).goal(goal));
             figures.extend(beside_pyodide(kind, group, file, &members).await?);
         }
     }

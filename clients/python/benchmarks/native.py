@@ -159,7 +159,7 @@ def timed(workload: Workload) -> tuple[float, Any]:
 
 
 def measure(pool: ClusterExecutor, group: str, workload: Workload, runs: int) -> dict[str, Any]:
-    """Times a workload on both sides, and exits if they disagree. The first run only imports packages."""
+    """Times a workload on both sides, and exits if they disagree. The first run imports and compiles, and is apart."""
     # A forest's random splits depend on the width of integers.
     tolerance = 1e-2 if workload is random_forest else 1e-5
     native, device = [], []
@@ -171,7 +171,7 @@ def measure(pool: ClusterExecutor, group: str, workload: Workload, runs: int) ->
         native.append(native_seconds)
         device.append(device_seconds)
     name = workload.__name__.replace("_", " ")
-    return {"name": name, "group": group, "native": native[1:], "device": device[1:]}
+    return {"name": name, "group": group, "native": native[1:], "device": device[1:], "first": device[0]}
 
 
 def main() -> None:
