@@ -18,8 +18,10 @@ use crate::{interpreter, npm, numpy_loops};
 const LANGUAGES: &str = "worker-wasm/languages";
 /// The script that returns the WASI runtime, and therefore comes last.
 const WASM_ENTRY: &str = "run.js";
-/// The Brotli quality of the Pyodide bundle. The highest would take seven minutes, and save a tenth.
-const PYTHON_QUALITY: &str = "9";
+/// The Brotli qualities of the Pyodide bundle. The second takes twice as long as the first, and saves a tenth. The
+/// highest would take seven minutes, and save little more.
+const QUICK_QUALITY: &str = "9";
+const OPTIMISED_QUALITY: &str = "10";
 
 /// The file name and bytes of a bundle.
 pub(crate) type RuntimeBundle = (&'static str, Vec<u8>);
@@ -34,7 +36,8 @@ pub(crate) fn make(
     let languages = root.join(LANGUAGES);
     let mut bundles = vec![("wasm.pack", wasm(&languages.join("wasm"), mode)?)];
     if mode != Mode::WorkerOnly {
-        bundles.push(("python.pack", python(root, &target.join("python"), common)?));
+        let bundle = python(root, &target.join("python"), mode, common)?;
+        bundles.push(("python.pack", bundle));
     }
     Ok(bundles)
 }
@@ -64,7 +67,7 @@ fn wasm(sources: &Path, mode: Mode) -> Result<Vec<u8>> {
 }
 
 /// Builds the Pyodide bundle in `directory`, which also caches it.
-fn python(root: &Path, directory: &Path, common: &Inputs) -> Result<Vec<u8>> {
+fn python(root: &Path, directory: &Path, mode: Mode, common: &Inputs) -> Result<Vec<u8>> {
     let sources = root.join(LANGUAGES).join("python");
     npm::install(&sources, directory, common)?;
     let libraries = numpy_loops::compile(&sources.join("numpy-loops"), directory, common)?;
@@ -77,13 +80,18 @@ fn python(root: &Path, directory: &Path, common: &Inputs) -> Result<Vec<u8>> {
         &client_modules,
     ]
     .concat();
-    let bundle = [directory.join("python.pack")];
+    let quality = match mode.is_optimised() {
+        true => OPTIMISED_QUALITY,
+        false => QUICK_QUALITY,
+    };
+    let bundle = [directory.join(format!("python-{quality}.pack"))];
     let inputs = common.with_files(&files)?;
-    inputs.cached(&directory.join("python.stamp"), &bundle, || {
+    inputs.cached(&bundle[0].with_extension("stamp"), &bundle, || {
         println!("preparing Python");
         let mut prepare = Command::new("node");
         prepare.arg(sources.join("prepare.mjs")).arg(directory);
-        run(prepare.arg(PYTHON_QUALITY).args(&client_modules))
+        run(prepare.arg(quality).args(&client_modules))?;
+        Ok(std::fs::rename(directory.join("python.pack"), &bundle[0])?)
     })?;
     read(&bundle[0])
 }
