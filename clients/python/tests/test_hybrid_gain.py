@@ -1,12 +1,15 @@
 """The gain that the last line of a hybrid run estimates."""
 
 import os
+import random
 import re
+import statistics
 import time
 
 import pytest
 from test_hybrid import run
 
+from cluster_client._running._hybrid._forecast import TRANSIT_SECONDS
 from cluster_client._running._hybrid._gain import BusyPeriod, describe_gain
 
 
@@ -37,6 +40,43 @@ def test_short_calls_on_devices_do_not_count_as_long_as_the_local_ones(monkeypat
     """Two calls of 5 s run here, and 200 of a millisecond on a device."""
     estimate = speed_up(monkeypatch, local=10, local_cpu=10, devices=1_000, client_cpu=0, on_slots=[0.03] * 200)
     assert estimate == 1
+
+
+def estimate_of_loop(lengths, device_speed, slots=7):
+    """The estimate as a share of the true gain, if one process and the slots take calls of these lengths in order."""
+    free_at, ends = [0.0] * (1 + slots), []
+    for position, length in enumerate(lengths):
+        slot = free_at.index(min(free_at))
+        seconds = length / device_speed if slot else length
+        free_at[slot] += seconds
+        ends.append((free_at[slot], position, slot, seconds))
+    period, local = BusyPeriod(now=0.0), [lengths[0]]
+    for _, position, slot, seconds in sorted(ends):
+        if slot:
+            period.device_seconds += statistics.mean(local[-12:])
+            period.add_attempt(seconds + TRANSIT_SECONDS)
+            period.neighbours["function"].add_remote((position,), 1)
+        else:
+            local.append(seconds)
+            period.local_seconds += seconds
+            period.local_cpu_seconds += seconds
+            period.neighbours["function"].add_local((position,), seconds)
+    return (max(free_at) + period.saved_seconds(max(free_at), 1)) / sum(lengths)
+
+
+@pytest.mark.parametrize("device_speed", [0.5, 1, 3])
+@pytest.mark.parametrize("length", [lambda _: 10, lambda it: 5 + it**0.5, lambda it: 25 - it / 10])
+def test_estimate_holds_for_devices_of_any_speed(length, device_speed):
+    assert estimate_of_loop([*map(length, range(200))], device_speed) == pytest.approx(1, abs=0.15)
+
+
+def test_calls_after_the_last_local_one_do_not_make_devices_seem_fast():
+    assert estimate_of_loop([50] * 9 + [0.01] * 400, device_speed=1) < 1.2
+
+
+def test_calls_of_very_different_lengths_do_not_make_devices_seem_fast():
+    lengths = [[random.Random(seed * 200 + it).lognormvariate(2, 1.5) for it in range(200)] for seed in range(40)]
+    assert statistics.median(estimate_of_loop(it, device_speed=1) for it in lengths) <= 1.05
 
 
 def test_period_in_which_devices_did_not_help_saves_nothing(monkeypatch):

@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+import heapq
 import time
+from collections import defaultdict
+from collections.abc import Hashable
 
 from ._forecast import TRANSIT_SECONDS
 
@@ -10,6 +13,44 @@ from ._forecast import TRANSIT_SECONDS
 _OVERHEAD_PER_CLIENT_SECOND = 1.5
 #: Local calls count as computing, and not as waiting, if together they use this share of a CPU.
 _MIN_COMPUTING_SHARE = 0.05
+#: The length of the calls between local ones is assumed for at most this many times their number.
+_MAX_EXTRAPOLATION = 1.25
+#: Two local calls in a row may be long by chance, so they count at most this many times as long as the one before.
+_MAX_GROWTH = 1.5
+
+Position = tuple[int, ...]
+
+
+class Neighbours:
+    """A low estimate of the local run time of one function's calls on devices, from the local calls around them.
+
+    A call that lies between two local ones in the queue counts as long as the shorter of those. That needs no time from
+    a device, and so holds however fast that is.
+    """
+
+    def __init__(self) -> None:
+        #: A heap with the position and the number of calls of each device's task that no local one has followed yet.
+        self._open: list[tuple[Position, int]] = []
+        self._latest_seconds = self._max_seconds = self._enclosed_seconds = 0.0
+        self._calls = self._enclosed_calls = 0
+
+    def add_remote(self, position: Position, calls: int) -> None:
+        heapq.heappush(self._open, (position, calls))
+        self._calls += calls
+
+    def add_local(self, position: Position, call_seconds: float) -> None:
+        if self._latest_seconds:
+            seconds = min(call_seconds, self._latest_seconds, self._max_seconds or call_seconds)
+            while self._open and self._open[0][0] < position:
+                _, calls = heapq.heappop(self._open)
+                self._enclosed_calls += calls
+                self._enclosed_seconds += calls * seconds
+        self._max_seconds = _MAX_GROWTH * self._latest_seconds
+        self._latest_seconds = call_seconds
+
+    @property
+    def seconds(self) -> float:
+        return self._enclosed_seconds * min(self._calls / max(self._enclosed_calls, 1), _MAX_EXTRAPOLATION)
 
 
 class BusyPeriod:
@@ -22,6 +63,8 @@ class BusyPeriod:
         self.local_seconds = self.local_cpu_seconds = 0.0
         #: The local run time that the tasks of devices would have had, judging by the local tasks.
         self.device_seconds = 0.0
+        #: By function.
+        self.neighbours = defaultdict[Hashable, Neighbours](Neighbours)
         self._slot_seconds = 0.0
 
     def add_attempt(self, seconds: float) -> None:
@@ -36,6 +79,7 @@ class BusyPeriod:
         share = self._undisturbed_share(elapsed)
         # Devices may have had much shorter calls than the processes, which looks the same as being faster.
         taken_over = min(self.device_seconds * share, self._slot_seconds)
+        taken_over = max(taken_over, share * sum(it.seconds for it in self.neighbours.values()))
         alone = (self.local_seconds * share + taken_over) / processes
         return max(alone - elapsed, 0.0)
 

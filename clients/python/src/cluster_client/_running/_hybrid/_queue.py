@@ -295,6 +295,7 @@ class SharedQueue:
             seconds = self.forecast.typical_seconds(task.function, self.host.now()) * task.calls
             task.function.saved_seconds += seconds / self.processes
             self.period.device_seconds += seconds
+            self.period.neighbours[task.function].add_remote(task.position, task.calls)
             self.move(task, State.DONE)
         return True
 
@@ -447,6 +448,7 @@ class SharedQueue:
                 function.total_local_seconds += seconds / self.processes
                 self.period.local_seconds += seconds
                 self.period.local_cpu_seconds += task.cpu_seconds
+                self.period.neighbours[function].add_local(task.position, seconds / timed_calls)
             attempts = [attempt for it in ended for attempt in self.move(it, State.DONE)]
             if task.device_failure and error is not None:  # It raises here too, so the device was not at fault.
                 function.failures = max(function.failures - 1, 0)
