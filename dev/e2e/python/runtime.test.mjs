@@ -217,6 +217,20 @@ test('recursion through C ends in RecursionError when the one stack of the engin
   assert.equal(await call(job(program('recursion.py'), { args: { depth: 100 } })), 'no problems');
 });
 
+test('a finaliser runs at once at every depth of the C stack', async () => {
+  const code = `class Item:
+    freed = 0
+    def __del__(self): Item.freed += 1
+def is_prompt(depth):
+    items = map(bool, iter(Item, None))
+    for _ in range(depth): items = map(bool, items)
+    before = Item.freed
+    next(items)
+    return Item.freed == before + 1
+[depth for depth in range(2000) if not is_prompt(depth)]`;
+  assert.deepEqual(await call(job(code)), []);
+});
+
 test('results do not depend on where the interpreter pauses', async (t) => {
   const instantiate = t.mock.method(WebAssembly, 'instantiate');
   async function runWithInterval(interval) {

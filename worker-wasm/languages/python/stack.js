@@ -14,6 +14,7 @@
  * @property {WebAssembly.Global} stack_status of the innermost `stack_resume`
  * @property {WebAssembly.Global} stack_result
  * @property {(...call: number[]) => void} stack_resume makes the call that a guard has handed over
+ * @property {(thread: number) => void} _PyTrash_thread_destroy_chain frees what CPython has deferred
  * @property {(frames: number) => bigint} stack_probe recurses, with more than 128 bytes in each frame
  */
 
@@ -84,6 +85,16 @@ function guardStack({ _module: module }, wasm, hasUnsafeWasmGc) {
     boundary.value = evalBoundary.value = 0;
   }
 
+  let isFreeingDeferred = false;
+
+  /** CPython would wait for its next deallocation, and so run finalisers late. This must not nest in a long chain. */
+  function freeDeferred() {
+    if (isFreeingDeferred) return;
+    isFreeingDeferred = true;
+    wasm._PyTrash_thread_destroy_chain(module._PyThreadState_GetUnchecked());
+    isFreeingDeferred = false;
+  }
+
   /** @param {number[]} call the number of a function, and its arguments */
   function handle(...call) {
     const outer = [boundary.value, evalBoundary.value];
@@ -95,6 +106,7 @@ function guardStack({ _module: module }, wasm, hasUnsafeWasmGc) {
     }
     if (boundary.value === 0) module._PyUnstable_ThreadState_ResetStackProtection(module._PyThreadState_GetUnchecked());
     [boundary.value, evalBoundary.value] = outer;
+    if (call[0] === DEALLOCATION) freeDeferred();
     // The status is now that of the enclosing call.
     status.value = RUNNING;
     return wasm.stack_result.value;
