@@ -1,4 +1,4 @@
-"""A job that makes random calls of ufuncs and operators twice, with and without their fronts, and compares all effects."""
+"""A job that makes random calls of ufuncs and operators with and without their fronts, and compares all effects."""
 
 import collections
 import ctypes
@@ -64,7 +64,9 @@ def number(rng):
     """Returns a Python number or a scalar."""
     value = rng.choice(rng.choice([FLOATS, INTEGERS, WIDE_INTEGERS, range(-9, 9)]))
     kind = rng.choice([type(value)] * 3 + [np.float64] * 3 + [np.longlong] * 4 + [np.dtype(it).type for it in '?lifQ'])
-    return np.array(value if abs(value) < 2**63 else float(value)).astype(kind)[()] if kind is not type(value) else value
+    if kind is type(value):
+        return value
+    return np.array(value if abs(value) < 2**63 else float(value)).astype(kind)[()]
 
 
 def index_of(rng, shape):

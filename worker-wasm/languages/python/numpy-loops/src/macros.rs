@@ -1,4 +1,4 @@
-//! What CPython's headers have as macros. A call into the interpreter's module would take longer than any of them.
+//! The macros of CPython's headers. A call into the interpreter's module would take longer than any of them.
 
 use core::slice;
 
