@@ -56,6 +56,13 @@ class Node:
         Node.freed += 1
 
 
+class Endless:
+    """A call of an instance recurses without any frame of Python."""
+
+
+Endless.__call__ = Endless()
+
+
 def nested(n, wrap=lambda inner: [inner]):
     value = None
     for _ in range(n):
@@ -110,6 +117,7 @@ def run(depth=950):
 
     expect(THROUGH_PYTHON | OVER_DATA, depth, 'right')
     expect(THROUGH_PYTHON, 1100, 'RecursionError')
+    expect({'endless __call__': Endless()}, 0, 'RecursionError')
     expect(OVER_DATA, 15_000, 'right', 'RecursionError')
     limit = sys.getrecursionlimit()
     sys.setrecursionlimit(10**6)

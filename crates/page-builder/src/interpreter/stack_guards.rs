@@ -128,7 +128,7 @@ fn in_need_of_padding(
     stack_pointer: u32,
 ) -> BTreeSet<u32> {
     let function = |index: &u32| &module.functions[*index as usize];
-    let called: BTreeSet<u32> = (guarded.iter().flat_map(|it| function(it).callees())).collect();
+    let called: BTreeSet<u32> = (module.functions.iter().flat_map(Function::callees)).collect();
     let is_small = |index: &&u32| frame_bytes(function(index), stack_pointer) < PADDING_BYTES;
     (guarded.intersection(&called).filter(is_small).copied()).collect()
 }
